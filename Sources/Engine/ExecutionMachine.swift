@@ -433,29 +433,6 @@ public final class ExecutionMachine {
     }
 }
 
-/// One entry of the log, on its way through a run.
-struct Change {
-    let index: LogIndex
-    /// The leader's time when it proposed the entry.
-    let now: Int64
-    let limits: WorkflowLimits
-    let otherByteCount: Int
-    /// Types of the search attributes that are registered.
-    let attributeTypes: [String: Temporal.IndexedValueType]
-    let injectedBugs: EngineInjectedBugs
-    var effects: [ExecutionEffect] = []
-    /// Runs that have something to tell others.
-    var senders: Deque<LogIndex> = []
-
-    /// The id of a run that the entry begins. Every node finds the same one.
-    func makeRunID(_ purpose: String) -> String {
-        var seed = index.rawValue
-        for byte in purpose.utf8 { seed = (seed ^ UInt64(byte)) &* 0x0000_0100_0000_01B3 }
-        var random = SeededRandom(seed: seed)
-        return UUIDText.make(milliseconds: now, &random)
-    }
-}
-
 extension Temporal.WorkflowExecutionStatus {
     /// As functions have it.
     public var short: WorkflowStatus {
@@ -474,52 +451,6 @@ extension Execution {
     fileprivate func endsAfter(_ other: Execution) -> Bool {
         (state.closedIndex, id.index) > (other.state.closedIndex, other.id.index)
     }
-}
-
-/// What follows from an applied command. The machine performs none of it.
-public enum ExecutionEffect: Equatable, Sendable {
-    /// A workflow task waits for a worker.
-    case workflowTaskQueued(LogIndex)
-    /// An attempt of an activity waits for a worker.
-    case activityQueued(LogIndex, scheduledEventID: Int64)
-    /// A worker has the task: the one whose poll or offer has this request id.
-    case handedOut(requestID: String, TaskToken)
-    case changed(LogIndex)
-    case closed(LogIndex)
-    case forgotten(LogIndex)
-    /// A worker does not accept an update; nothing is left of it.
-    case updateRejected(LogIndex, updateID: String, failure: [UInt8])
-
-    public var isForgotten: Bool { if case .forgotten = self { true } else { false } }
-}
-
-public enum ExecutionResult: Equatable, Sendable {
-    /// `isNew` is false when the run was there already. With its first task when whoever starts it takes that at once.
-    case started(LogIndex, runID: String, isNew: Bool, task: TaskToken? = nil)
-    /// The run has the update, or has had it before.
-    case updating(LogIndex)
-    case done
-    /// The task is handed out under this token.
-    case task(TaskToken)
-    /// With tasks that are due at once, and handed out to the same worker. `resetEventID`: the worker has to forget all events
-    /// after this one.
-    case completed(next: TaskToken?, activities: [TaskToken], resetEventID: Int64 = 0)
-    case heartbeat(isCancelRequested: Bool, isPaused: Bool = false, isReset: Bool = false)
-    case options(Temporal.ActivityOptions)
-    /// This proposal was applied before; whoever waited for it has its answer from then.
-    case duplicate
-    case refused(ExecutionRejection)
-}
-
-/// Why a command left the runs as they were, or failed the workflow task that it was to complete.
-public enum ExecutionRejection: Error, Equatable, Sendable {
-    case notFound(String)
-    case invalid(String)
-    case exhausted(String)
-    case precondition(String)
-    case alreadyStarted(workflowID: String, runID: String, startRequestID: String)
-    /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
-    case outdated
 }
 
 extension Array {

@@ -1,0 +1,48 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// What follows from an applied command. The machine performs none of it.
+public enum ExecutionEffect: Equatable, Sendable {
+    /// A workflow task waits for a worker.
+    case workflowTaskQueued(LogIndex)
+    /// An attempt of an activity waits for a worker.
+    case activityQueued(LogIndex, scheduledEventID: Int64)
+    /// A worker has the task: the one whose poll or offer has this request id.
+    case handedOut(requestID: String, TaskToken)
+    case changed(LogIndex)
+    case closed(LogIndex)
+    case forgotten(LogIndex)
+    /// A worker does not accept an update; nothing is left of it.
+    case updateRejected(LogIndex, updateID: String, failure: [UInt8])
+
+    public var isForgotten: Bool { if case .forgotten = self { true } else { false } }
+}
+
+public enum ExecutionResult: Equatable, Sendable {
+    /// `isNew` is false when the run was there already. With its first task when whoever starts it takes that at once.
+    case started(LogIndex, runID: String, isNew: Bool, task: TaskToken? = nil)
+    /// The run has the update, or has had it before.
+    case updating(LogIndex)
+    case done
+    /// The task is handed out under this token.
+    case task(TaskToken)
+    /// With tasks that are due at once, and handed out to the same worker. `resetEventID`: the worker has to forget all events
+    /// after this one.
+    case completed(next: TaskToken?, activities: [TaskToken], resetEventID: Int64 = 0)
+    case heartbeat(isCancelRequested: Bool, isPaused: Bool = false, isReset: Bool = false)
+    case options(Temporal.ActivityOptions)
+    /// This proposal was applied before; whoever waited for it has its answer from then.
+    case duplicate
+    case refused(ExecutionRejection)
+}
+
+/// Why a command left the runs as they were, or failed the workflow task that it was to complete.
+public enum ExecutionRejection: Error, Equatable, Sendable {
+    case notFound(String)
+    case invalid(String)
+    case exhausted(String)
+    case precondition(String)
+    case alreadyStarted(workflowID: String, runID: String, startRequestID: String)
+    /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
+    case outdated
+}

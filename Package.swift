@@ -46,7 +46,8 @@ let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swif
 /// that it depends on directly has changed, and Swift uses the layout of types from all of them.
 let node: [Target.Dependency] = [
     "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralTransport",
-    "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralNode", "RaftoralReactor",
+    "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralNode",
+    "RaftoralReactor",
 ]
 
 let package = Package(
@@ -99,20 +100,26 @@ let package = Package(
                 "RaftoralBase", "RaftoralTelemetry", "RaftoralCNGHTTP2", "RaftoralCOpenSSLShims", "RaftoralCZlib",
                 collections, heaps,
             ]),
+        module("Protobuf", ["RaftoralBase", "RaftoralCProtobuf"]),
         module(
-            "Messages", ["RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralCProtobuf", "RaftoralCMessages"]),
+            "Messages",
+            [
+                "RaftoralBase", "RaftoralProtobuf", "RaftoralRaft", "RaftoralWorkflow", "RaftoralCProtobuf",
+                "RaftoralCMessages",
+            ]),
         // The public contract of Temporal, and what the engine keeps.
         module(
             "TemporalMessages",
-            ["RaftoralBase", "RaftoralMessages", "RaftoralCProtobuf", "RaftoralCTemporalMessages"]),
+            ["RaftoralBase", "RaftoralProtobuf", "RaftoralCProtobuf", "RaftoralCTemporalMessages"]),
         module(
             "Engine",
-            ["RaftoralBase", "RaftoralWorkflow", "RaftoralMessages", "RaftoralTemporalMessages", collections, heaps]),
+            ["RaftoralBase", "RaftoralWorkflow", "RaftoralProtobuf", "RaftoralTemporalMessages", collections, heaps]),
         module(
             "Node",
             [
                 "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
-                "RaftoralTransport", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine",
+                "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
+                "RaftoralEngine",
                 "RaftoralCMessages",
                 logging, collections,
             ]),
@@ -136,7 +143,8 @@ let package = Package(
             "Simulator",
             [
                 "RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralStorageTesting",
-                "RaftoralTransport", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralNode",
+                "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
+                "RaftoralEngine", "RaftoralNode",
                 logging, collections, heaps,
             ]),
         // The name that it had in release 0.1.0.
@@ -168,20 +176,24 @@ let package = Package(
         program(
             "grpc-interop-server", "Tests/GRPCInteropServer",
             [
-                "RaftoralBase", "RaftoralTransport", "RaftoralMessages", "RaftoralReactor", "RaftoralTestMessages",
+                "RaftoralBase", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralReactor",
+                "RaftoralTestMessages",
                 collections,
             ]),
         // What benchmarks and foreign clients call.
         program(
             "grpc-echo-server", "Sources/EchoServer",
-            ["RaftoralBase", "RaftoralTelemetry", "RaftoralMessages", "RaftoralTransport", "RaftoralReactor"]),
+            [
+                "RaftoralBase", "RaftoralTelemetry", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTransport",
+                "RaftoralReactor",
+            ]),
 
         // All that proto3 has, as scripts/messages makes it.
         .target(
             name: "RaftoralCTestMessages", dependencies: ["RaftoralCProtobuf"], path: "Tests/Messages/C"),
         .target(
             name: "RaftoralTestMessages",
-            dependencies: ["RaftoralBase", "RaftoralMessages", "RaftoralCProtobuf", "RaftoralCTestMessages"],
+            dependencies: ["RaftoralBase", "RaftoralProtobuf", "RaftoralCProtobuf", "RaftoralCTestMessages"],
             path: "Tests/Messages/Swift", swiftSettings: strict),
 
         tests(of: "Base"),
@@ -193,10 +205,15 @@ let package = Package(
             ["RaftoralBase", "RaftoralRaft", "RaftoralReactor", "RaftoralStorageTesting", "RaftoralCChecksum"]),
         tests(of: "Transport", ["RaftoralBase", "RaftoralCNGHTTP2"]),
         tests(of: "Messages", ["RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralTestMessages"]),
-        tests(of: "Engine", ["RaftoralBase", "RaftoralWorkflow", "RaftoralMessages", "RaftoralTemporalMessages"]),
+        tests(
+            of: "Engine",
+            ["RaftoralBase", "RaftoralWorkflow", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages"]),
         tests(
             of: "Node",
-            ["RaftoralBase", "RaftoralRaft", "RaftoralTransport", "RaftoralMessages", "RaftoralWorkflow"]),
+            [
+                "RaftoralBase", "RaftoralRaft", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages",
+                "RaftoralWorkflow",
+            ]),
         tests(of: "Reactor", ["RaftoralBase"]),
         tests(of: "Raftoral", node + [logging, metrics]),
         tests(of: "Testing", ["Raftoral"] + node),
@@ -210,7 +227,8 @@ let package = Package(
         tests(
             of: "Simulator",
             [
-                "RaftoralBase", "RaftoralStorage", "RaftoralStorageTesting", "RaftoralTransport", "RaftoralMessages",
+                "RaftoralBase", "RaftoralStorage", "RaftoralStorageTesting", "RaftoralTransport", "RaftoralProtobuf",
+                "RaftoralMessages",
                 "RaftoralTemporalMessages", "RaftoralWorkflow", "RaftoralNode", logging, "raftoral-sim", "transfers",
             ]),
     ]
@@ -223,7 +241,7 @@ if Context.environment["RAFTORAL_FUZZ"] != nil {
             name: "raftoral-fuzz",
             dependencies: [
                 "RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralTransport",
-                "RaftoralMessages", "RaftoralNode",
+                "RaftoralProtobuf", "RaftoralMessages", "RaftoralNode",
             ],
             path: "Tests/Fuzz",
             swiftSettings: strict + [.unsafeFlags(["-parse-as-library"])]))

@@ -1,4 +1,4 @@
-import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralWorkflow
 

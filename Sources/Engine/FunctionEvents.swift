@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralMessages
 import RaftoralTemporalMessages
 import RaftoralWorkflow
 

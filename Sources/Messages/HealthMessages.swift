@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 
 /// Asks for the health of one service; empty: of the whole server.
 public struct HealthCheckRequest: WireMessage {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralStorage
 import RaftoralMessages
 import RaftoralWorkflow

@@ -1,5 +1,6 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralEngine
+import RaftoralProtobuf
 import RaftoralStorage
 import RaftoralMessages
 import RaftoralTemporalMessages

@@ -1,6 +1,7 @@
 import Logging
 import RaftoralNode
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralReactor
 import RaftoralStorage

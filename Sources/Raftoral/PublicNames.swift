@@ -9,6 +9,8 @@ import RaftoralMessages
 import RaftoralNode
 @_exported import struct RaftoralNode.NodeConfiguration
 @_exported import func RaftoralNode.nextNodeID
+import RaftoralProtobuf
+@_exported import protocol RaftoralProtobuf.ProtobufMapped
 import RaftoralRaft
 import RaftoralReactor
 @_exported import struct RaftoralReactor.ReactorError
@@ -70,7 +72,7 @@ public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of docs/wire.md
 
-public typealias WireMessage = RaftoralMessages.WireMessage
+public typealias WireMessage = RaftoralProtobuf.WireMessage
 public typealias CallKind = RaftoralNode.CallKind
 public typealias GRPCStatus = RaftoralTransport.GRPCStatus
 public typealias GRPCServer = RaftoralTransport.GRPCServer

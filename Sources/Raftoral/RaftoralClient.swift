@@ -1,5 +1,6 @@
 import RaftoralNode
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralReactor
 import RaftoralStorage
 import RaftoralMessages

@@ -1,6 +1,7 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 import RaftoralWorkflow
 

@@ -1,6 +1,7 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 
 extension Simulation {
     func inflict(_ fault: Fault) {

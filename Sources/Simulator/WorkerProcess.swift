@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralMessages
 import RaftoralNode
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
 

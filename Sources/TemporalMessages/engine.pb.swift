@@ -4,7 +4,7 @@
 import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
-import RaftoralMessages
+import RaftoralProtobuf
 
 /// How an attempt of an activity ended, as its worker says.
 public enum ActivityOutcome: ProtobufEnum {

@@ -4,7 +4,7 @@
 import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
-import RaftoralMessages
+import RaftoralProtobuf
 
 extension Temporal {
     /// What a worker reports is passed on as it came. Read are the fields that decide about retries.

@@ -4,7 +4,7 @@
 import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
-import RaftoralMessages
+import RaftoralProtobuf
 
 extension Temporal {
     /// What workers and the server tell each other within workflow tasks.

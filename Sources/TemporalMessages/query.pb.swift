@@ -4,7 +4,7 @@
 import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
-import RaftoralMessages
+import RaftoralProtobuf
 
 extension Temporal {
     public struct WorkflowQuery: WireMessage {

@@ -4,6 +4,7 @@ import RaftoralRaft
 import RaftoralWorkflow
 
 @testable import RaftoralNode
+@testable import RaftoralProtobuf
 @testable import RaftoralStorage
 @testable import RaftoralMessages
 @testable import RaftoralTransport

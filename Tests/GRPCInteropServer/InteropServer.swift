@@ -1,6 +1,7 @@
 import DequeModule
 import Glibc
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralReactor
 import RaftoralTestMessages
 import RaftoralMessages

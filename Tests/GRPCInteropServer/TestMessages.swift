@@ -1,4 +1,5 @@
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// The messages of proto/grpc/testing/messages.proto, as far as the server looks at them.

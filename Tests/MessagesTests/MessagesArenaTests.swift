@@ -3,6 +3,7 @@ import RaftoralBase
 import XCTest
 
 @testable import RaftoralMessages
+@testable import RaftoralProtobuf
 
 final class MessagesArenaTests: XCTestCase {
     func test_allocationsAreAlignedAndDoNotOverlap() {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralMessages
 import RaftoralWorkflow

@@ -2,6 +2,7 @@ import RaftoralCProtobuf
 import RaftoralBase
 
 @testable import RaftoralMessages
+@testable import RaftoralProtobuf
 
 extension ProtobufMapped {
     static var descriptor: UnsafePointer<ProtobufCMessageDescriptor> {

@@ -1,3 +1,4 @@
+import RaftoralProtobuf
 import RaftoralTestMessages
 import RaftoralMessages
 

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest

@@ -4,6 +4,7 @@
 import RaftoralBase
 import RaftoralCMessages
 import RaftoralCProtobuf
+import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralWorkflow
 

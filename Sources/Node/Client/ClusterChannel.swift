@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// What may be done about a call that failed.

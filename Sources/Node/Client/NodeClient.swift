@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// Typed calls to one node over one connection.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// `grpc.health.v1.Health`: overall, and of each service by the group that it needs.

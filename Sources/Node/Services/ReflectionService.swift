@@ -1,6 +1,7 @@
 import RaftoralCMessages
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// `grpc.reflection` v1 and v1alpha: tells tools such as grpcurl what can be called here and with which messages.

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,4 +1,5 @@
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// What an error tells programs besides its code and text: a `google.protobuf.Any`, sent within a `google.rpc.Status` in the

@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
 

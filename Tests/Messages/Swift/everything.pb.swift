@@ -4,7 +4,7 @@
 import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTestMessages
-import RaftoralMessages
+import RaftoralProtobuf
 
 extension Everything {
     public enum Colour: ProtobufEnum {

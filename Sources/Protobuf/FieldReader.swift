@@ -1,4 +1,3 @@
-import RaftoralCMessages
 import RaftoralCProtobuf
 import Glibc
 import RaftoralBase
@@ -80,15 +79,8 @@ public enum FieldReader {
         return true
     }
 
-    /// Where an absent text field of a generated struct points to.
-    private static let emptyTextAddress: Int = {
-        var model = Raftoral__Payload()
-        raftoral__payload__init(&model)
-        return Int(bitPattern: model.encoding)
-    }()
-
     private static func textBytes(_ field: UnsafeMutablePointer<CChar>?) -> UnsafeBufferPointer<UInt8> {
-        guard let field, Int(bitPattern: field) != emptyTextAddress else {
+        guard let field, !raftoral_is_absent_text(field) else {
             return UnsafeBufferPointer(start: nil, count: 0)
         }
         // Of the arena: with the terminator, which is not text.

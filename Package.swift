@@ -46,7 +46,8 @@ let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swif
 /// that it depends on directly has changed, and Swift uses the layout of types from all of them.
 let node: [Target.Dependency] = [
     "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralTransport",
-    "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralNode",
+    "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralAccess",
+    "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup", "RaftoralNode",
     "RaftoralReactor",
 ]
 
@@ -88,7 +89,7 @@ let package = Package(
         shims("CMicroHTTPDShims", ["RaftoralCMicroHTTPD"]),
 
         module("Base", []),
-        module("Telemetry", ["RaftoralBase"]),
+        module("Telemetry", ["RaftoralBase", logging]),
         module("Raft", ["RaftoralBase", collections]),
         module("Workflow", ["RaftoralBase", collections, heaps]),
         module("Storage", ["RaftoralBase", "RaftoralRaft", "RaftoralCSQLite", "RaftoralCChecksum", collections]),
@@ -114,12 +115,27 @@ let package = Package(
         module(
             "Engine",
             ["RaftoralBase", "RaftoralWorkflow", "RaftoralProtobuf", "RaftoralTemporalMessages", collections, heaps]),
+        module("Access", ["RaftoralBase", "RaftoralTransport"]),
+        // `RaftoralClient` is the name of a public class.
+        module("ClusterClient", ["RaftoralBase", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages"]),
+        module(
+            "Snapshots",
+            [
+                "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralStorage", "RaftoralTransport",
+                "RaftoralMessages",
+            ]),
+        module(
+            "Backup",
+            [
+                "RaftoralBase", "RaftoralRaft", "RaftoralStorage", "RaftoralTransport", "RaftoralMessages",
+                "RaftoralSnapshots",
+            ]),
         module(
             "Node",
             [
                 "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
                 "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
-                "RaftoralEngine",
+                "RaftoralEngine", "RaftoralAccess", "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup",
                 "RaftoralCMessages",
                 logging, collections,
             ]),
@@ -144,7 +160,8 @@ let package = Package(
             [
                 "RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralStorageTesting",
                 "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
-                "RaftoralEngine", "RaftoralNode",
+                "RaftoralEngine", "RaftoralAccess", "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup",
+                "RaftoralNode",
                 logging, collections, heaps,
             ]),
         // The name that it had in release 0.1.0.

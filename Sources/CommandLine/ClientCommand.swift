@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import Raftoral
+import RaftoralClusterClient
 import RaftoralReactor
 import RaftoralNode
 import RaftoralBase

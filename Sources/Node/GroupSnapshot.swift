@@ -2,15 +2,6 @@ import RaftoralBase
 import RaftoralRaft
 import RaftoralStorage
 
-/// What an image that came from another node holds.
-struct IncomingState {
-    var metadata: SnapshotMetadata
-    var digest: UInt64
-    var machine: PreparedState
-    /// Durable, beside the state store.
-    var path: String
-}
-
 /// The data of the snapshot that a cluster begins with: the digest of all entries up to it, and the machine.
 struct GroupSnapshot {
     private static let version: UInt8 = 1

@@ -115,15 +115,16 @@ extension Node {
 
     /// Makes a backup of everything that was acknowledged before this call.
     public func beginBackup() async throws(GRPCStatus) -> BeginBackupResponse {
-        try await local { backups.begin($1) }
+        try await local { _, call in backups.begin(isCancelled: { call.isCancelled }, completion: { call.complete($0) })
+        }
     }
 
     public func readBackup(_ request: ReadBackupRequest) async throws(GRPCStatus) -> ReadBackupResponse {
-        try await local { backups.read($1, request) }
+        try await local { _, call in backups.read(request) { call.complete($0) } }
     }
 
     public func endBackup(_ request: EndBackupRequest) async throws(GRPCStatus) -> EndBackupResponse {
-        try await local { backups.end($1, request) }
+        backups.end(request)
     }
 
     // MARK: -

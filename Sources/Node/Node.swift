@@ -1,8 +1,11 @@
 import Logging
+import RaftoralBackup
 import RaftoralBase
 import RaftoralRaft
+import RaftoralSnapshots
 import RaftoralStorage
 import RaftoralMessages
+import RaftoralTelemetry
 import RaftoralTransport
 import RaftoralWorkflow
 
@@ -19,16 +22,16 @@ public final class Node {
     /// As the directory has it.
     private(set) lazy var advertisedText = advertisedAddress.description
 
-    let environment: Environment
-    let limits: Limits
-    let log: RateLimitedLogger
+    package let environment: Environment
+    package let limits: Limits
+    package let log: RateLimitedLogger
     let server: GRPCServer
     let listener: any Listener
-    let dataDirectory: DataDirectory
+    package let dataDirectory: DataDirectory
     let durableLog: DurableLog
     /// Of the snapshots that clusters begin with, until the state store holds what they held.
     let snapshotStore: SnapshotStore
-    let stores: FlatMap<GroupID, GroupStore>
+    package let stores: FlatMap<GroupID, GroupStore>
     let writes: WriteQueue
     let links: PeerLinks
     let groups: [RaftGroup]
@@ -71,15 +74,15 @@ public final class Node {
     let metrics: NodeMetrics
     private(set) lazy var readiness = Readiness(node: self)
     private(set) lazy var backups = BackupServer(node: self)
-    private(set) lazy var images = SnapshotSender(node: self)
-    private(set) lazy var fetches = SnapshotReceiver(node: self)
+    private(set) lazy var images = SnapshotSender(node: self, groups: groups)
+    private(set) lazy var fetches = SnapshotReceiver(node: self, groups: groups)
     private(set) lazy var catchUps = CatchUpSender(node: self)
     private(set) lazy var health = HealthService(node: self)
     private(set) lazy var handshakes = PeerAdmission(node: self, instance: instance)
     var disk = DiskWatch()
     var clusterClock: ClusterClock
     var cluster = ClusterWatch()
-    var random: SeededRandom
+    package var random: SeededRandom
     var phase = Phase.running
     /// The data directory is free.
     private var isClosed = false
@@ -203,7 +206,7 @@ public final class Node {
         if groups.contains(where: { $0.core.hasReady }) { requestTurn() }
     }
 
-    func requestTurn() { turns.request?.request() }
+    package func requestTurn() { turns.request?.request() }
 
     // MARK: - Inboxes
 
@@ -215,7 +218,7 @@ public final class Node {
         enqueue(message, group: group)
     }
 
-    func enqueue(_ message: Message, group: GroupID) {
+    package func enqueue(_ message: Message, group: GroupID) {
         inbox.append((group, message))
         requestTurn()
     }

@@ -1,4 +1,6 @@
+import RaftoralAccess
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralTelemetry
 @_spi(Injected) import RaftoralRaft
 import RaftoralMessages
@@ -79,42 +81,3 @@ public enum StartEvent: Sendable {
 public enum StartMode: Sendable { case bootstrap, join, resume(bootstrapFlagIgnored: Bool) }
 
 public enum NodeIDSource: Sendable { case bootstrap, configured, assigned, own }
-
-/// One answer to `Discover`.
-public struct DiscoveredPeer: Equatable, Sendable {
-    public var address: HostPort
-    public var nodeID: NodeID
-    public var role: NodeRole
-    public var highestKnownNodeID: NodeID
-    public var clusterID: String
-    /// Nil when the peer knows of no leader.
-    public var leaderAddress: HostPort?
-    /// From the question to the answer, a new connection included.
-    public var latency: Nanoseconds
-
-    public init(
-        address: HostPort, nodeID: NodeID, role: NodeRole, highestKnownNodeID: NodeID, clusterID: String = "",
-        leaderAddress: HostPort? = nil, latency: Nanoseconds = 0
-    ) {
-        self.address = address
-        self.nodeID = nodeID
-        self.role = role
-        self.highestKnownNodeID = highestKnownNodeID
-        self.clusterID = clusterID
-        self.leaderAddress = leaderAddress
-        self.latency = latency
-    }
-}
-
-/// Whom a joiner asks, one after the other: the leader, which is nearest to the log, then the others, the nearest first.
-func joinTargets(_ found: [DiscoveredPeer]) -> [HostPort] {
-    let leaders = found.filter { $0.role == .leader }.map(\.address) + found.compactMap(\.leaderAddress)
-    var seen: Set<HostPort> = []
-    return (leaders + found.sorted { $0.latency < $1.latency }.map(\.address)).filter { seen.insert($0).inserted }
-}
-
-/// The id that a joiner expects: one above the highest that any peer has ever heard of; 1 without peers.
-public func nextNodeID(_ peers: [DiscoveredPeer]) -> NodeID {
-    let highest = peers.map { max($0.highestKnownNodeID, $0.nodeID).rawValue }.max() ?? 0
-    return NodeID(highest == .max ? highest : highest + 1)
-}

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralRaft
+import RaftoralSnapshots
 import RaftoralTelemetry
 import RaftoralMessages
 import RaftoralWorkflow
@@ -17,7 +18,7 @@ final class NodeMetrics {
     var droppedPeerMessageCount: UInt64 = 0
     var unreachablePeerCount: UInt64 = 0
     var stateBatchCount: UInt64 = 0
-    var images = ImageCounts()
+    let images = ImageCounts()
     /// By the raw value of the kind.
     private var receivedCounts = [UInt64](repeating: 0, count: MessageKind.allCases.count)
     private var sentCounts = [UInt64](repeating: 0, count: MessageKind.allCases.count)
@@ -85,35 +86,6 @@ final class NodeMetrics {
         exposition.counter(
             "raftoral_state_batches_total", "Batches of changes written to the state stores.", stateBatchCount)
         images.collect(into: &exposition)
-    }
-}
-
-/// Images of state stores, made for followers that are too far behind, and fetched as one of them.
-struct ImageCounts {
-    var made: UInt64 = 0
-    var sentBytes: UInt64 = 0
-    var fetchedBytes: UInt64 = 0
-    var installed: UInt64 = 0
-    var failed: UInt64 = 0
-    var refused: UInt64 = 0
-    var catchUpBytes: UInt64 = 0
-
-    func collect(into exposition: inout Exposition) {
-        exposition.counter(
-            "raftoral_images_made_total", "Images of a state store that were made for other nodes.", made)
-        exposition.counter("raftoral_image_sent_bytes_total", "Bytes of images that other nodes have read.", sentBytes)
-        exposition.counter(
-            "raftoral_image_fetched_bytes_total", "Bytes of images that were fetched from other nodes.", fetchedBytes)
-        exposition.counter(
-            "raftoral_images_installed_total", "Images of other nodes that took the place of a state here.", installed)
-        exposition.counter(
-            "raftoral_images_failed_total", "Images that could not be made, or not be used when they had come.", failed)
-        exposition.counter(
-            "raftoral_images_refused_total",
-            "Images that were not fetched, because they are larger than `imageByteCountMax` or not named.", refused)
-        exposition.counter(
-            "raftoral_catch_up_sent_bytes_total",
-            "Data of older entries that were read from the log on disk for other nodes.", catchUpBytes)
     }
 }
 

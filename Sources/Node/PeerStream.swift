@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 import RaftoralMessages
+import RaftoralSnapshots
 import RaftoralTransport
 
 extension ServerStream {

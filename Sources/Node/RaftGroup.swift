@@ -1,5 +1,6 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralRaft
+import RaftoralSnapshots
 import RaftoralStorage
 import RaftoralMessages
 import RaftoralTransport
@@ -60,7 +61,7 @@ final class RaftGroup {
     /// The end of the log that this life began with.
     let recoveredEnd: LogIndex
     /// What the core has been told to take, until the log says that it restarts after it.
-    private(set) var incoming: IncomingState?
+    private(set) var incoming: IncomingState<PreparedState>?
     /// Makes the snapshot that a follower is sent; nil as long as there is none.
     var onSnapshotWanted: (RaftGroup) -> Snapshot? = { _ in nil }
     /// Whether a member that has everything up to an index needs no snapshot, though the log here begins later.
@@ -429,7 +430,7 @@ final class RaftGroup {
     }
 
     /// Steps a snapshot whose state is here and durable. False when the core has no use for it.
-    func step(_ message: Message, with state: IncomingState) -> Bool {
+    func step(_ message: Message, with state: IncomingState<PreparedState>) -> Bool {
         incoming = state
         try? core.stepFromPeer(message)
         if core.isRestoring { return true }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralRaft
 import RaftoralMessages
 import RaftoralTransport

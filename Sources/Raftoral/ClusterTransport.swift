@@ -1,9 +1,11 @@
 import Logging
+import RaftoralClusterClient
 import RaftoralNode
 import RaftoralBase
 import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralReactor
+import RaftoralSnapshots
 import RaftoralStorage
 import RaftoralMessages
 import RaftoralTransport

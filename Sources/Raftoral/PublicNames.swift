@@ -4,11 +4,12 @@
 // therefore imported as it is. All others are aliases: where a program imports a type of the same name from elsewhere,
 // the compiler says that the name is ambiguous, while an import of ours would silently win.
 @_exported import struct RaftoralBase.HostPort
+import RaftoralClusterClient
+@_exported import func RaftoralClusterClient.nextNodeID
 import RaftoralMessages
 @_exported import struct RaftoralMessages.StartWorkflowRequest
 import RaftoralNode
 @_exported import struct RaftoralNode.NodeConfiguration
-@_exported import func RaftoralNode.nextNodeID
 import RaftoralProtobuf
 @_exported import protocol RaftoralProtobuf.ProtobufMapped
 import RaftoralRaft
@@ -27,7 +28,7 @@ import RaftoralBase
 public typealias Node = RaftoralNode.Node
 public typealias NodeError = RaftoralNode.NodeError
 public typealias StartEvent = RaftoralNode.StartEvent
-public typealias DiscoveredPeer = RaftoralNode.DiscoveredPeer
+public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer
 public typealias EventLoop = RaftoralReactor.EventLoop
 public typealias NodeID = RaftoralBase.NodeID
 public typealias GroupID = RaftoralBase.GroupID
@@ -73,13 +74,13 @@ public typealias RunID = RaftoralBase.RunID
 // MARK: - Calls of docs/wire.md
 
 public typealias WireMessage = RaftoralProtobuf.WireMessage
-public typealias CallKind = RaftoralNode.CallKind
+public typealias CallKind = RaftoralClusterClient.CallKind
 public typealias GRPCStatus = RaftoralTransport.GRPCStatus
 public typealias GRPCServer = RaftoralTransport.GRPCServer
 public typealias TLSClientAuthentication = RaftoralTransport.TLSClientAuthentication
-public typealias WorkflowServicePath = RaftoralNode.WorkflowServicePath
-public typealias VariableServicePath = RaftoralNode.VariableServicePath
-public typealias ClusterServicePath = RaftoralNode.ClusterServicePath
+public typealias WorkflowServicePath = RaftoralMessages.WorkflowServicePath
+public typealias VariableServicePath = RaftoralMessages.VariableServicePath
+public typealias ClusterServicePath = RaftoralMessages.ClusterServicePath
 public typealias StartWorkflowResponse = RaftoralMessages.StartWorkflowResponse
 public typealias GetWorkflowResultRequest = RaftoralMessages.GetWorkflowResultRequest
 public typealias GetWorkflowResultResponse = RaftoralMessages.GetWorkflowResultResponse

@@ -1,3 +1,4 @@
+import RaftoralClusterClient
 import RaftoralNode
 import RaftoralBase
 import RaftoralProtobuf

@@ -1,4 +1,5 @@
 import Logging
+import RaftoralAccess
 import RaftoralNode
 import RaftoralBase
 import RaftoralReactor

@@ -1,4 +1,5 @@
 import Logging
+import RaftoralClusterClient
 import RaftoralNode
 import RaftoralBase
 import RaftoralReactor

@@ -1,5 +1,6 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralProtobuf
 

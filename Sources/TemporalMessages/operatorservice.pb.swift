@@ -214,3 +214,10 @@ extension Temporal.RemoveSearchAttributesResponse: ProtobufMessage {
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
     }
 }
+
+/// The paths of `temporal.api.operatorservice.v1.OperatorService`.
+public enum TemporalOperatorServicePath {
+    public static let addSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes"
+    public static let removeSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes"
+    public static let listSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes"
+}

@@ -5,6 +5,7 @@ import RaftoralWorkflow
 
 @testable import RaftoralNode
 @testable import RaftoralProtobuf
+@testable import RaftoralSnapshots
 @testable import RaftoralStorage
 @testable import RaftoralMessages
 @testable import RaftoralTransport

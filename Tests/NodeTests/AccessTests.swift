@@ -1,3 +1,5 @@
+import RaftoralAccess
+import RaftoralMessages
 import RaftoralNode
 import RaftoralBase
 import RaftoralTransport

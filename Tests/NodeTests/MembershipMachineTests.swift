@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 import XCTest
 
+@testable import RaftoralClusterClient
 @testable import RaftoralNode
 
 final class MembershipMachineTests: XCTestCase {

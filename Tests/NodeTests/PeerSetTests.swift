@@ -1,6 +1,7 @@
 import RaftoralBase
 import XCTest
 
+@testable import RaftoralClusterClient
 @testable import RaftoralNode
 
 final class PeerSetTests: XCTestCase {

@@ -6,6 +6,7 @@ import RaftoralWorkflow
 import XCTest
 
 @testable import RaftoralNode
+@testable import RaftoralSnapshots
 
 final class PendingTests: XCTestCase {
     // MARK: - Proposals

@@ -1,5 +1,6 @@
 import Logging
 import Raftoral
+import RaftoralClusterClient
 import RaftoralNode
 import RaftoralWorkflow
 import XCTest

@@ -1,4 +1,5 @@
 import Raftoral
+import RaftoralClusterClient
 import RaftoralNode
 import RaftoralWorkflow
 import RaftoralBase

@@ -1,6 +1,7 @@
 import Logging
 @_spi(Simulation) import RaftoralNode
 import Raftoral
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralWorkflow
 import RaftoralBase

@@ -1,4 +1,5 @@
 import Raftoral
+import RaftoralAccess
 import RaftoralNode
 import XCTest
 

@@ -8,6 +8,7 @@ import XCTest
 
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
+@testable import RaftoralSnapshots
 
 /// A member that comes back so late that the log does not help it any more: it gets an image of the leader's state.
 final class ImageTests: XCTestCase {
@@ -151,12 +152,12 @@ final class ImageTests: XCTestCase {
         let reference = try ImageReference(decoding: XCTUnwrap(snapshot).data)
         let request = ReadImageRequest(groupID: group.id, imageID: reference.imageID, offset: 0, fromNodeID: 3)
         let calls = (0...node.limits.node.imageReaderCountMax).map { _ in PieceCall() }
-        for call in calls { node.images.read(call, request) }
+        for call in calls { node.images.read(request) { call.complete($0) } }
         XCTAssertEqual(calls.last?.failure?.code, .resourceExhausted)
         waitUntil("all others are answered") { calls.dropLast().allSatisfy { $0.answer != nil } }
         XCTAssertEqual(calls.filter { $0.failure != nil }.count, 1)
         let late = PieceCall()
-        node.images.read(late, request)
+        node.images.read(request) { late.complete($0) }
         waitUntil("there is room again") { late.answer != nil }
     }
 

@@ -50,6 +50,8 @@ class Writer:
                 if not self.schema.is_declared(message) and not self.schema.is_core(message):
                     lines += self.declaration(message)
                 lines += [*self.coding(message), ""]
+        for service in file.services:
+            lines += self.paths(service)
         return "\n".join(lines)
 
     def core(self, files: list[proto.File]) -> str:
@@ -223,15 +225,23 @@ class Writer:
     def services(self, files: list[proto.File]) -> str:
         return "\n".join(line for file in files for service in file.services for line in self.service(service))
 
-    def service(self, service: proto.Service) -> list[str]:
+    def methods(self, service: proto.Service) -> tuple[str, list[tuple[str, proto.Method]]]:
+        """The names of a service and of its methods in Swift."""
         name = service.full_name.split(".")[-1]
         section = self.schema.section(service.package)
-        names = section.names
-        methods = [(names.get(f"{name}.{item.name}", lower_camel(item.name)), item) for item in service.methods]
-        name = section.namespace + name
+        methods = [(section.names.get(f"{name}.{item.name}", lower_camel(item.name)), item) for item in service.methods]
+        return section.namespace + name, methods
+
+    def paths(self, service: proto.Service) -> list[str]:
+        """They stand beside the messages, because clients need them too."""
+        name, methods = self.methods(service)
         lines = [f"/// The paths of `{service.full_name}`.", f"public enum {name}Path {{"]
         lines += [f'    public static let {quoted(method)} = "{item.path}"' for method, item in methods]
-        lines += ["}", "", *comment(service.comment or f"What answers the calls of `{service.full_name}`.")]
+        return [*lines, "}", ""]
+
+    def service(self, service: proto.Service) -> list[str]:
+        name, methods = self.methods(service)
+        lines = comment(service.comment or f"What answers the calls of `{service.full_name}`.")
         lines.append(f"protocol {name}Handler {{")
         for method, item in methods:
             parameters = "_ stream: ServerStream"

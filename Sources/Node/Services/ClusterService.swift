@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralRaft
 import RaftoralMessages
 import RaftoralTransport
@@ -12,11 +13,15 @@ struct ClusterService: ClusterServiceHandler {
 
     func status(_ call: any ServiceCall, _ request: ClusterStatusRequest) { call.respond(node.status) }
 
-    func beginBackup(_ call: any ServiceCall, _ request: BeginBackupRequest) { node.backups.begin(call) }
+    func beginBackup(_ call: any ServiceCall, _ request: BeginBackupRequest) {
+        node.backups.begin(isCancelled: { call.isCancelled }, completion: { call.complete($0) })
+    }
 
-    func readBackup(_ call: any ServiceCall, _ request: ReadBackupRequest) { node.backups.read(call, request) }
+    func readBackup(_ call: any ServiceCall, _ request: ReadBackupRequest) {
+        node.backups.read(request) { call.complete($0) }
+    }
 
-    func endBackup(_ call: any ServiceCall, _ request: EndBackupRequest) { node.backups.end(call, request) }
+    func endBackup(_ call: any ServiceCall, _ request: EndBackupRequest) { call.respond(node.backups.end(request)) }
 
     func upgrade(_ call: any ServiceCall, _ request: UpgradeRequest) { node.upgradeWorkflows(call) }
 

@@ -12,7 +12,9 @@ struct RaftService: RaftServiceHandler {
 
     func discover(_ call: any ServiceCall, _ request: DiscoveryRequest) { call.respond(node.discoveryResponse) }
 
-    func readImage(_ call: any ServiceCall, _ request: ReadImageRequest) { node.images.read(call, request) }
+    func readImage(_ call: any ServiceCall, _ request: ReadImageRequest) {
+        node.images.read(request) { call.complete($0) }
+    }
 
     func handshake(_ call: any ServiceCall, _ request: HandshakeRequest) { node.handshakes.answer(call, request) }
 

@@ -4,17 +4,6 @@
 import RaftoralMessages
 import RaftoralTransport
 
-/// The paths of `raftoral.RaftService`.
-public enum RaftServicePath {
-    public static let sendMessage = "/raftoral.RaftService/SendMessage"
-    public static let discover = "/raftoral.RaftService/Discover"
-    public static let streamMessages = "/raftoral.RaftService/StreamMessages"
-    public static let readImage = "/raftoral.RaftService/ReadImage"
-    public static let handshake = "/raftoral.RaftService/Handshake"
-    public static let reportInstances = "/raftoral.RaftService/ReportInstances"
-    public static let forward = "/raftoral.RaftService/Forward"
-}
-
 /// What answers the calls of `raftoral.RaftService`.
 protocol RaftServiceHandler {
     /// One Raft message, or one command proposed from another node.
@@ -44,19 +33,6 @@ extension RaftServiceHandler {
         server.unary(RaftServicePath.reportInstances, InstanceReport.self) { self.reportInstances($0, $1) }
         server.unary(RaftServicePath.forward, ForwardedCall.self) { self.forward($0, $1) }
     }
-}
-
-/// The paths of `raftoral.WorkflowService`.
-public enum WorkflowServicePath {
-    public static let start = "/raftoral.WorkflowService/StartWorkflow"
-    public static let result = "/raftoral.WorkflowService/GetWorkflowResult"
-    public static let describe = "/raftoral.WorkflowService/DescribeWorkflow"
-    public static let list = "/raftoral.WorkflowService/ListWorkflows"
-    public static let terminate = "/raftoral.WorkflowService/TerminateWorkflow"
-    public static let signal = "/raftoral.WorkflowService/SignalWorkflow"
-    public static let cancel = "/raftoral.WorkflowService/CancelWorkflow"
-    public static let progress = "/raftoral.WorkflowService/GetWorkflowProgress"
-    public static let update = "/raftoral.WorkflowService/UpdateWorkflow"
 }
 
 /// What answers the calls of `raftoral.WorkflowService`.
@@ -92,14 +68,6 @@ extension WorkflowServiceHandler {
     }
 }
 
-/// The paths of `raftoral.VariableService`.
-public enum VariableServicePath {
-    public static let put = "/raftoral.VariableService/Put"
-    public static let get = "/raftoral.VariableService/Get"
-    public static let compareAndSwap = "/raftoral.VariableService/CompareAndSwap"
-    public static let delete = "/raftoral.VariableService/Delete"
-}
-
 /// What answers the calls of `raftoral.VariableService`.
 protocol VariableServiceHandler {
     func put(_ call: any ServiceCall, _ request: PutRequest)
@@ -116,18 +84,6 @@ extension VariableServiceHandler {
         server.unary(VariableServicePath.compareAndSwap, CompareAndSwapRequest.self) { self.compareAndSwap($0, $1) }
         server.unary(VariableServicePath.delete, DeleteRequest.self) { self.delete($0, $1) }
     }
-}
-
-/// The paths of `raftoral.ClusterService`.
-public enum ClusterServicePath {
-    public static let join = "/raftoral.ClusterService/Join"
-    public static let status = "/raftoral.ClusterService/Status"
-    public static let remove = "/raftoral.ClusterService/Remove"
-    public static let transferLeader = "/raftoral.ClusterService/TransferLeader"
-    public static let beginBackup = "/raftoral.ClusterService/BeginBackup"
-    public static let readBackup = "/raftoral.ClusterService/ReadBackup"
-    public static let endBackup = "/raftoral.ClusterService/EndBackup"
-    public static let upgrade = "/raftoral.ClusterService/Upgrade"
 }
 
 /// What answers the calls of `raftoral.ClusterService`.

@@ -77,6 +77,13 @@ extension Metadata {
 extension ServiceCall {
     func respond(_ message: some WireMessage) { respond(message.encoded()) }
 
+    func complete(_ result: Result<some WireMessage, GRPCStatus>) {
+        switch result {
+        case .success(let response): respond(response)
+        case .failure(let status): fail(status)
+        }
+    }
+
     func fail(_ code: GRPCCode, _ message: String) { fail(GRPCStatus(code: code, message: message)) }
 
     func fail(_ failure: CommandError) { fail(failure.status) }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralStorage

@@ -1,5 +1,6 @@
 import Logging
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralRaft
 import RaftoralStorage
 import RaftoralMessages

@@ -4,53 +4,6 @@
 import RaftoralTemporalMessages
 import RaftoralTransport
 
-/// The paths of `temporal.api.workflowservice.v1.WorkflowService`.
-public enum TemporalWorkflowServicePath {
-    public static let getSystemInfo = "/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo"
-    public static let getClusterInfo = "/temporal.api.workflowservice.v1.WorkflowService/GetClusterInfo"
-    public static let describeNamespace = "/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace"
-    public static let listNamespaces = "/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces"
-    public static let startWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution"
-    public static let signalWithStartWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/SignalWithStartWorkflowExecution"
-    public static let getWorkflowExecutionHistory = "/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistory"
-    public static let getWorkflowExecutionHistoryReverse = "/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistoryReverse"
-    public static let pollWorkflowTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowTaskQueue"
-    public static let respondWorkflowTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskCompleted"
-    public static let respondWorkflowTaskFailed = "/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskFailed"
-    public static let pollActivityTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/PollActivityTaskQueue"
-    public static let recordActivityTaskHeartbeat = "/temporal.api.workflowservice.v1.WorkflowService/RecordActivityTaskHeartbeat"
-    public static let recordActivityTaskHeartbeatById = "/temporal.api.workflowservice.v1.WorkflowService/RecordActivityTaskHeartbeatById"
-    public static let respondActivityTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskCompleted"
-    public static let respondActivityTaskCompletedById = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskCompletedById"
-    public static let respondActivityTaskFailed = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskFailed"
-    public static let respondActivityTaskFailedById = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskFailedById"
-    public static let respondActivityTaskCanceled = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskCanceled"
-    public static let respondActivityTaskCanceledById = "/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskCanceledById"
-    public static let requestCancelWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution"
-    public static let signalWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution"
-    public static let terminateWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution"
-    public static let listWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions"
-    public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
-    public static let respondQueryTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted"
-    public static let shutdownWorker = "/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker"
-    public static let queryWorkflow = "/temporal.api.workflowservice.v1.WorkflowService/QueryWorkflow"
-    public static let describeWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkflowExecution"
-    public static let describeTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue"
-    public static let updateWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecution"
-    public static let pollWorkflowExecutionUpdate = "/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionUpdate"
-    public static let executeMultiOperation = "/temporal.api.workflowservice.v1.WorkflowService/ExecuteMultiOperation"
-    public static let resetWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/ResetWorkflowExecution"
-    public static let pauseActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/PauseActivityExecution"
-    public static let unpauseActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivityExecution"
-    public static let resetActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivityExecution"
-    public static let updateActivityExecutionOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityExecutionOptions"
-    public static let countWorkers = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkers"
-    public static let pauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/PauseActivity"
-    public static let unpauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity"
-    public static let resetActivity = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivity"
-    public static let updateActivityOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions"
-}
-
 /// The front door for workers, clients, the command line and the Web UI of Temporal.
 protocol TemporalWorkflowServiceHandler {
     func getSystemInfo(_ call: any ServiceCall, _ request: Temporal.GetSystemInfoRequest)
@@ -144,13 +97,6 @@ extension TemporalWorkflowServiceHandler {
         server.unary(TemporalWorkflowServicePath.resetActivity, Temporal.ResetActivityRequest.self) { self.resetActivity($0, $1) }
         server.unary(TemporalWorkflowServicePath.updateActivityOptions, Temporal.UpdateActivityOptionsRequest.self) { self.updateActivityOptions($0, $1) }
     }
-}
-
-/// The paths of `temporal.api.operatorservice.v1.OperatorService`.
-public enum TemporalOperatorServicePath {
-    public static let addSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes"
-    public static let removeSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes"
-    public static let listSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes"
 }
 
 /// What answers the calls of `temporal.api.operatorservice.v1.OperatorService`.

@@ -1,8 +1,5 @@
 import Logging
 import RaftoralBase
-import RaftoralStorage
-import RaftoralTelemetry
-import RaftoralWorkflow
 
 /// Log lines of which somebody else decides how many there are: each kind goes through the gate. `make check` sees to it
 /// that the node writes no others. Confined to its loop.
@@ -30,8 +27,8 @@ public final class RateLimitedLogger {
     }
 
     /// The result of something that is tried again until it succeeds. Only the first failure after a success is logged.
-    func attempted(
-        _ result: Result<some Any, StorageError>, _ failure: StaticString, of group: GroupID? = nil
+    package func attempted(
+        _ result: Result<some Any, some Error>, _ failure: StaticString, of group: GroupID? = nil
     ) {
         let attempt = group.map { "\(failure) \($0)" } ?? "\(failure)"
         switch result {
@@ -43,23 +40,4 @@ public final class RateLimitedLogger {
             self(.warning, failure, metadata)
         }
     }
-
-    /// A line about a run, with the trace that it belongs to.
-    func callAsFunction(
-        _ level: Logger.Level, _ message: StaticString, of run: WorkflowRun, _ more: Logger.Metadata
-    ) {
-        var metadata: Logger.Metadata = ["run": "\(run.id)", "workflow": "\(run.workflowID)"]
-        if let trace = run.trace { metadata.merge(trace.logMetadata) { first, _ in first } }
-        self(level, message, metadata.merging(more) { first, _ in first })
-    }
-}
-
-extension TraceContext {
-    /// As log lines name it: what OpenTelemetry calls the fields, too.
-    public var logMetadata: Logger.Metadata { ["trace_id": "\(traceID)", "span_id": "\(parentID)"] }
-}
-
-extension Logger.MetadataProvider {
-    /// Adds the trace of the run whose code logs: for `LoggingSystem.bootstrap(_:metadataProvider:)`.
-    public static let workflowTrace = Logger.MetadataProvider { TraceContext.current?.logMetadata ?? [:] }
 }

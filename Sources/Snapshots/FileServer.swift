@@ -14,7 +14,7 @@ struct Pacer {
 }
 
 /// A file that is handed out by pieces at a bounded rate, and goes when nobody needs it any more. Confined to the loop.
-final class FileServer {
+package final class FileServer {
     let path: String
     let byteCount: UInt64
     /// CRC-32C of the whole file.
@@ -24,10 +24,10 @@ final class FileServer {
     private let bytesPerSecondMax: UInt64
     private var pacer = Pacer()
     private(set) var lastUsed: Nanoseconds
-    private(set) var readerCount = 0
+    package private(set) var readerCount = 0
     private var isGone = false
 
-    init(
+    package init(
         _ path: String, byteCount: UInt64, checksum: UInt32, environment: Environment, pieceByteCountMax: Int,
         bytesPerSecondMax: UInt64
     ) {
@@ -41,10 +41,10 @@ final class FileServer {
     }
 
     /// Without a reader for so long.
-    var idleTime: Nanoseconds { readerCount > 0 ? 0 : environment.clock.now - lastUsed }
+    package var idleTime: Nanoseconds { readerCount > 0 ? 0 : environment.clock.now - lastUsed }
 
     /// The piece from `offset` on, when its time has come; nil when the file is gone. Empty at the end of the file only.
-    func read(at offset: UInt64, completion: @escaping (Result<[UInt8], StorageError>?) -> Void) {
+    package func read(at offset: UInt64, completion: @escaping (Result<[UInt8], StorageError>?) -> Void) {
         readerCount += 1
         let now = environment.clock.now
         lastUsed = now
@@ -75,12 +75,12 @@ final class FileServer {
     }
 
     /// One that stays goes at the next start.
-    func remove() {
+    package func remove() {
         isGone = true
         Self.remove(path, environment)
     }
 
-    static func remove(_ path: String, _ environment: Environment) {
+    package static func remove(_ path: String, _ environment: Environment) {
         let disk = environment.disk
         environment.work.perform {
             try? StateFiles.remove(path, disk)

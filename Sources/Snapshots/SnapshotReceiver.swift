@@ -3,13 +3,12 @@ import RaftoralRaft
 import RaftoralStorage
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
 
 /// Fetches the images that snapshot messages name, before the core is told of the snapshot: at most one for each group.
 ///
 /// The image is durable beside the state store, and the machine's state made from it, when the core gets the message.
 /// Then the log says that it restarts after it, and the image becomes the state store. Confined to the loop.
-final class SnapshotReceiver {
+package final class SnapshotReceiver<Group: SnapshotGroup> {
     private final class Fetch {
         let message: Message
         let metadata: SnapshotMetadata
@@ -33,17 +32,21 @@ final class SnapshotReceiver {
         }
     }
 
-    private unowned let node: Node
+    private unowned let node: any SnapshotHost
+    private let groups: [Group]
     private var fetches = FlatMap<GroupID, Fetch>()
     /// Whole, and not yet taken by the core.
-    private var arrived = FlatMap<GroupID, IncomingState>()
+    private var arrived = FlatMap<GroupID, IncomingState<Group.State>>()
     /// Another one was named while a fetch was under way, or the files of one were being removed.
     private var postponed: [GroupID: Message] = [:]
     private var removalCounts: [GroupID: Int] = [:]
     private var workCount = 0
     private var onIdle: (() -> Void)?
 
-    init(node: Node) { self.node = node }
+    package init(node: any SnapshotHost, groups: [Group]) {
+        self.node = node
+        self.groups = groups
+    }
 
     private var limits: NodeLimits { node.limits.node }
     private var now: Nanoseconds { node.environment.clock.now }
@@ -51,7 +54,7 @@ final class SnapshotReceiver {
     // MARK: - Snapshot messages
 
     /// False when the core can have the message at once: it would not take the snapshot.
-    func takesCareOf(_ message: Message, _ group: RaftGroup) -> Bool {
+    package func takesCareOf(_ message: Message, _ group: Group) -> Bool {
         guard let snapshot = message.snapshot, message.term >= group.core.term else { return true }
         // One after the other: it is told again of what it still needs then.
         if group.core.isRestoring || stores(group)?.state == .adopting { return true }
@@ -64,10 +67,10 @@ final class SnapshotReceiver {
         return true
     }
 
-    private func stores(_ group: RaftGroup) -> GroupStore? { node.stores[group.id] }
+    private func stores(_ group: Group) -> GroupStore? { node.stores[group.id] }
 
     /// Whichever leader the image came from, it is of what every later one has in its log.
-    private func step(_ message: Message, with state: IncomingState, _ group: RaftGroup) {
+    private func step(_ message: Message, with state: IncomingState<Group.State>, _ group: Group) {
         arrived[group.id] = nil
         var message = message
         message.snapshot = Snapshot(metadata: state.metadata, data: [])
@@ -76,11 +79,11 @@ final class SnapshotReceiver {
 
     // MARK: - Fetching
 
-    private func begin(_ message: Message, _ snapshot: Snapshot, _ group: RaftGroup) {
+    private func begin(_ message: Message, _ snapshot: Snapshot, _ group: Group) {
         guard let reference = try? ImageReference(decoding: snapshot.data),
             reference.byteCount <= limits.imageByteCountMax
         else {
-            node.metrics.images.refused += 1
+            node.imageCounts.refused += 1
             return node.log(
                 .warning, "cannot use a snapshot: it names no image, or one that is too large",
                 ["group": "\(group.id)", "from": "\(message.from)"])
@@ -111,23 +114,19 @@ final class SnapshotReceiver {
         next(fetch, group)
     }
 
-    private func isCurrent(_ fetch: Fetch, _ group: RaftGroup) -> Bool {
-        node.phase != .stopped && fetches[group.id] === fetch && !fetch.isGivenUp
+    private func isCurrent(_ fetch: Fetch, _ group: Group) -> Bool {
+        !node.isStopped && fetches[group.id] === fetch && !fetch.isGivenUp
     }
 
-    private func next(_ fetch: Fetch, _ group: RaftGroup) {
+    private func next(_ fetch: Fetch, _ group: Group) {
         guard isCurrent(fetch, group) else { return }
         if fetch.offset == fetch.reference.byteCount { return finish(fetch, group) }
-        guard let address = node.address(of: fetch.message.from) else { return retryLater(fetch, group) }
         let request = ReadImageRequest(
             groupID: group.id, imageID: fetch.reference.imageID, offset: fetch.offset, fromNodeID: node.id)
-        node.links.call(
-            RaftServicePath.readImage, request.encoded(), to: fetch.message.from, at: address,
-            timeout: .milliseconds(limits.imagePieceTimeoutMilliseconds)
-        ) { [weak self] result in self?.take(result, fetch, group) }
+        node.readImage(request, from: fetch.message.from) { [weak self] result in self?.take(result, fetch, group) }
     }
 
-    private func take(_ result: Result<[UInt8], GRPCStatus>, _ fetch: Fetch, _ group: RaftGroup) {
+    private func take(_ result: Result<[UInt8], GRPCStatus>, _ fetch: Fetch, _ group: Group) {
         guard isCurrent(fetch, group) else { return }
         switch result {
         case .failure(let status):
@@ -143,32 +142,32 @@ final class SnapshotReceiver {
         }
     }
 
-    private func append(_ piece: [UInt8], _ fetch: Fetch, _ group: RaftGroup) {
+    private func append(_ piece: [UInt8], _ fetch: Fetch, _ group: Group) {
         work(fetch, of: group) { receiver throws(StorageError) in
             try receiver.append(piece)
         } completion: { [weak self] result in
             guard let self, isCurrent(fetch, group) else { return }
             if case .failure(let error) = result { return fail(error, group) }
             fetch.offset += UInt64(piece.count)
-            node.metrics.images.fetchedBytes += UInt64(piece.count)
+            node.imageCounts.fetchedBytes += UInt64(piece.count)
             fetch.lastProgress = now
             next(fetch, group)
         }
     }
 
-    private func retryLater(_ fetch: Fetch, _ group: RaftGroup) {
+    private func retryLater(_ fetch: Fetch, _ group: Group) {
         _ = node.environment.clock.schedule(after: .milliseconds(limits.imageRetryMilliseconds)) { [weak self] in
             self?.next(fetch, group)
         }
     }
 
-    private func finish(_ fetch: Fetch, _ group: RaftGroup) {
+    private func finish(_ fetch: Fetch, _ group: Group) {
         let reference = fetch.reference
-        let prepare = group.machine.preparation
+        let prepare = group.preparation
         let stateLimits = node.limits.state
-        work(fetch, of: group) { receiver throws(StorageError) -> (digest: UInt64, machine: PreparedState) in
+        work(fetch, of: group) { receiver throws(StorageError) -> (digest: UInt64, machine: Group.State) in
             let stored = try receiver.finish(checksum: reference.checksum, limits: stateLimits)
-            do throws(ImpossibleContent) {
+            do {
                 return (stored.head.digest, try prepare(stored))
             } catch {
                 throw .damaged(file: receiver.path, offset: 0, reason: "\(error)")
@@ -184,34 +183,34 @@ final class SnapshotReceiver {
                 arrived[group.id] = IncomingState(
                     metadata: fetch.metadata, digest: digest, machine: machine, path: fetch.receiver.path)
                 var message = fetch.message
-                if message.term < group.core.term, group.leader != .none, group.leader != node.id {
-                    (message.term, message.from) = (group.core.term, group.leader)
+                if message.term < group.core.term, group.core.leader != .none, group.core.leader != node.id {
+                    (message.term, message.from) = (group.core.term, group.core.leader)
                 }
                 node.enqueue(message, group: group.id)
             }
         }
     }
 
-    private static let failure: StaticString = "cannot take the state from another node"
+    private static var failure: StaticString { "cannot take the state from another node" }
 
     /// A full disk, or an image that is not what it should be: the leader tells of one again. Anything else that the disk
     /// refuses stops the node, as it does under the log.
-    private func fail(_ error: StorageError, _ group: RaftGroup) {
+    private func fail(_ error: StorageError, _ group: Group) {
         giveUp(group.id)
         switch error {
         case .noSpace, .damaged:
-            node.metrics.images.failed += 1
+            node.imageCounts.failed += 1
             node.log.attempted(Result<Void, _>.failure(error), Self.failure, of: group.id)
-        default: node.stop(because: .storage(error))
+        default: node.stop(becauseOfStorage: error)
         }
     }
 
     // MARK: - Giving up
 
     /// Gives up what makes no progress, and what nobody needs any more.
-    func tick() {
+    package func tick() {
         let end = Nanoseconds.milliseconds(2 * limits.imageIdleMilliseconds)
-        for group in node.groups {
+        for group in groups {
             if let fetch = fetches[group.id], !fetch.isWorking {
                 if now >= fetch.lastProgress + end || !group.core.needsSnapshot(fetch.metadata) { giveUp(group.id) }
             }
@@ -252,7 +251,7 @@ final class SnapshotReceiver {
     // MARK: - Work
 
     private func work<Output: Sendable>(
-        _ fetch: Fetch, of group: RaftGroup,
+        _ fetch: Fetch, of group: Group,
         _ body: @escaping @Sendable (ImageReceiver) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
@@ -278,7 +277,7 @@ final class SnapshotReceiver {
     }
 
     /// `completion` runs when nothing is in use any more. What has not been taken goes at the next start.
-    func close(completion: @escaping () -> Void) {
+    package func close(completion: @escaping () -> Void) {
         let open = fetches.values.map(\.receiver)
         fetches = FlatMap()
         arrived = FlatMap()

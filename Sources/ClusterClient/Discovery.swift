@@ -11,9 +11,9 @@ public final class Discovery {
     private var random: SeededRandom
 
     /// How long one peer may take for one answer.
-    static let attemptTimeout = Nanoseconds.milliseconds(1_500)
-    static let firstBackoff = Nanoseconds.milliseconds(100)
-    static let backoffMax = Nanoseconds.seconds(2)
+    package static let attemptTimeout = Nanoseconds.milliseconds(1_500)
+    package static let firstBackoff = Nanoseconds.milliseconds(100)
+    package static let backoffMax = Nanoseconds.seconds(2)
 
     public init(environment: Environment, limits: Limits) {
         self.environment = environment
@@ -70,14 +70,14 @@ public final class Discovery {
         }
     }
 
-    func pause(_ time: Nanoseconds) async {
+    package func pause(_ time: Nanoseconds) async {
         await withCheckedContinuation { continuation in
             _ = environment.clock.schedule(after: time) { continuation.resume() }
         }
     }
 
     /// A client for one peer; close it after use.
-    func client(_ peer: HostPort, name: HostPort? = nil) -> NodeClient {
+    package func client(_ peer: HostPort, name: HostPort? = nil) -> NodeClient {
         NodeClient(
             environment: environment, limits: limits.wire, target: peer, name: name,
             random: SeededRandom(seed: random.next()))
@@ -94,14 +94,5 @@ public final class Discovery {
             client.close()
             completion(result.map { DiscoveredPeer($0, askedAt: peer, latency: clock.now - start) })
         }
-    }
-}
-
-extension DiscoveredPeer {
-    package init(_ answer: DiscoveryResponse, askedAt address: HostPort, latency: Nanoseconds = 0) {
-        self.init(
-            address: address, nodeID: answer.nodeID, role: answer.role,
-            highestKnownNodeID: answer.highestKnownNodeID, clusterID: answer.clusterID,
-            leaderAddress: HostPort(answer.leaderAddress), latency: latency)
     }
 }

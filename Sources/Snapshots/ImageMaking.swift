@@ -2,26 +2,26 @@ import RaftoralBase
 import RaftoralStorage
 
 /// A whole image of a group's state store.
-struct MadeImage: Sendable {
-    var head: StateHead
-    var byteCount: UInt64
+package struct MadeImage: Sendable {
+    package var head: StateHead
+    package var byteCount: UInt64
     /// CRC-32C of the file.
-    var checksum: UInt32
+    package var checksum: UInt32
 }
 
-extension Node {
+extension ImageSource {
     /// Brings the state store up to what the group has applied now, or further, and copies it to `path`, at a bounded
     /// rate and without holding up the loop. After a failure nothing is left there. `prepare` changes the copy before it
     /// is measured, on another thread.
-    func makeImage(
-        of group: RaftGroup, at path: String,
+    package func makeImage(
+        of group: GroupID, at path: String,
         prepare: @escaping @Sendable () throws(StorageError) -> Void = {},
         completion: @escaping (Result<MadeImage, StorageError>) -> Void
     ) {
-        guard let store = stores[group.id], phase != .stopped else { return completion(.failure(.closed)) }
-        store.whenWritten(upTo: group.appliedIndex) { [weak self] result in
+        updateStore(of: group) { [weak self] result in
             guard let self else { return }
-            if case .failure(let error) = result { return completion(.failure(error)) }
+            let store: GroupStore
+            do throws(StorageError) { store = try result.get() } catch { return completion(.failure(error)) }
             let image = StateImage(path, disk: environment.disk)
             advance(image, of: store, Pacer()) { [weak self] result in
                 guard let self else { return }
@@ -31,7 +31,6 @@ extension Node {
                 }
             }
         }
-        requestTurn()
     }
 
     private func advance(

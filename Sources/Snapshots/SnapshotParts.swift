@@ -4,7 +4,7 @@ import RaftoralMessages
 
 extension PeerMessage {
     /// Cuts a snapshot message into parts: each carries the message with one piece of the snapshot's data.
-    static func snapshotParts(of message: Message, group: GroupID, byteCountMax: Int) -> [PeerMessage] {
+    package static func snapshotParts(of message: Message, group: GroupID, byteCountMax: Int) -> [PeerMessage] {
         guard let snapshot = message.snapshot else { return [PeerMessage(group: group, message: message)] }
         let count = max(1, (snapshot.data.count + byteCountMax - 1) / byteCountMax)
         return (0..<count).map { part in
@@ -42,7 +42,7 @@ package final class SnapshotBudget {
 }
 
 /// Puts the parts of snapshots together again. They come in order on one stream; anything else drops what was begun.
-final class SnapshotAssembler {
+package final class SnapshotAssembler {
     /// What a snapshot counts for beside its data, so that empty ones do not come for nothing.
     private static let overheadByteCount: UInt64 = 4 << 10
 
@@ -55,7 +55,7 @@ final class SnapshotAssembler {
     private var begun: [GroupID: Begun] = [:]
     private let budget: SnapshotBudget
 
-    init(budget: SnapshotBudget) { self.budget = budget }
+    package init(budget: SnapshotBudget) { self.budget = budget }
 
     deinit { for progress in begun.values { release(progress) } }
 
@@ -64,7 +64,7 @@ final class SnapshotAssembler {
     }
 
     /// The whole message once its last part is here; at once for messages that are not cut.
-    func add(_ part: PeerMessage) -> Message? {
+    package func add(_ part: PeerMessage) -> Message? {
         guard let snapshot = part.message.snapshot, part.snapshotPartCount > 1 else { return part.message }
         let known = begun.removeValue(forKey: part.group)
         var progress: Begun

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralMessages
 
 /// What somebody may do.
 public enum AccessRole: String, Sendable, CaseIterable {

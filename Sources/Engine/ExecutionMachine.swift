@@ -397,7 +397,9 @@ public final class ExecutionMachine {
 
     /// Whether the other machine has the same runs. Those that ended at `compared` or before are not looked at again.
     public func hasSameState(as other: ExecutionMachine, compared: LogIndex = 0) -> Bool {
-        guard runs.count == other.runs.count else { return false }
+        guard runs.count == other.runs.count, newestForgotten == other.newestForgotten,
+            searchAttributes == other.searchAttributes, keepsFunctions == other.keepsFunctions
+        else { return false }
         return runs.allSatisfy { index, run in
             if !run.isRunning, run.state.closedIndex <= compared { return true }
             guard let theirs = other.runs[index] else { return false }

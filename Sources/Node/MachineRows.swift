@@ -42,7 +42,7 @@ extension WorkflowGroupMachine {
         wantsStoring = false
         batch.head.revision = machine.revision
         let changes = machine.takeChanges()
-        if mustReplaceStored {
+        if mustReplaceStored || batch.replacesMachine {
             mustReplaceStored = false
             batch.replacesMachine = true
             // What was forgotten before the first batch is nowhere else any more.

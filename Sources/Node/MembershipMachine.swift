@@ -30,7 +30,7 @@ final class MembershipMachine: ReplicatedMachine {
     private var addresses = FlatMap<NodeID, HostPort>()
     var injectedBugs: NodeInjectedBugs = []
 
-    init() { state = MembershipState() }
+    init(_ state: MembershipState = MembershipState()) { self.state = state }
 
     init(
         clusterID: String, firstNode: NodeID, address: String, groups: [GroupID], protocolLevel level: UInt32 = 1
@@ -125,9 +125,7 @@ final class MembershipMachine: ReplicatedMachine {
 
     func isRemoved(_ node: NodeID) -> Bool { state.removedNodeIDs.contains(node) }
 
-    func snapshot() -> [UInt8] { state.encoded() }
-
-    func fill(_ batch: inout StateBatch) { batch.blob = snapshot() }
+    func fill(_ batch: inout StateBatch) { batch.blob = state.encoded() }
 
     var preparation: @Sendable (StoredState) throws(ImpossibleContent) -> PreparedState {
         { stored throws(ImpossibleContent) in
@@ -143,13 +141,5 @@ final class MembershipMachine: ReplicatedMachine {
     func take(_ prepared: PreparedState) {
         guard case .membership(let state) = prepared.content else { invariantBroken("it was prepared for this group") }
         self.state = state
-    }
-
-    func restore(_ snapshot: [UInt8]) throws(MalformedBytes) {
-        do {
-            state = try MembershipState(decoding: snapshot)
-        } catch {
-            throw MalformedBytes(offset: 0, expected: "a directory (\(error.description))")
-        }
     }
 }

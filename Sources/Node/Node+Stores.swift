@@ -37,7 +37,6 @@ extension Node {
                         upTo: index, keepsEntries: keepsEntries, held: isHoldingLogUp ? nil : needed,
                         sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
                     if let end { durableLog.compact(group.id, upTo: end) }
-                    discardSnapshots(of: group, upTo: index)
                 case .failure(let error):
                     stop(because: .storage(error))
                 }
@@ -57,16 +56,8 @@ extension Node {
             switch result {
             case .success:
                 metrics.images.installed += 1
-                discardSnapshots(of: group, upTo: incoming.metadata.index)
             case .failure(let error): stop(because: .storage(error))
             }
-        }
-    }
-
-    /// The store holds what they hold. One that stays behind does no harm: the store is newer.
-    private func discardSnapshots(of group: RaftGroup, upTo index: LogIndex) {
-        snapshotStore.discard(group.id, upTo: index) { [log] result in
-            log.attempted(result, "cannot remove a snapshot", of: group.id)
         }
     }
 

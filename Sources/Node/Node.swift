@@ -29,8 +29,6 @@ public final class Node {
     let listener: any Listener
     package let dataDirectory: DataDirectory
     let durableLog: DurableLog
-    /// Of the snapshots that clusters begin with, until the state store holds what they held.
-    let snapshotStore: SnapshotStore
     package let stores: FlatMap<GroupID, GroupStore>
     let writes: WriteQueue
     let links: PeerLinks
@@ -95,30 +93,32 @@ public final class Node {
     /// Called once when the node stops by itself: removed from the cluster, or its disk failed.
     public var onStop: (NodeError) -> Void = { _ in }
 
-    init(_ parts: NodeParts) {
-        configuration = parts.configuration
-        limits = parts.configuration.limits
-        environment = parts.environment
+    init(
+        _ starter: NodeStarter, identity: NodeIdentity, instance: NodeInstance, advertisedAddress: HostPort,
+        durableLog: DurableLog, stores: FlatMap<GroupID, GroupStore>, groups: [RaftGroup], membership: MembershipMachine
+    ) {
+        configuration = starter.configuration
+        limits = starter.configuration.limits
+        environment = starter.environment
         log = RateLimitedLogger(
-            parts.logger, clock: parts.environment.clock, limits: parts.configuration.limits.telemetry)
-        id = parts.identity.nodeID
-        clusterID = parts.identity.clusterID
-        incarnation = parts.identity.incarnation
-        instance = parts.instance
-        advertisedAddress = parts.advertisedAddress
-        server = parts.server
-        listener = parts.listener
-        dataDirectory = parts.dataDirectory
-        durableLog = parts.log
-        snapshotStore = parts.snapshots
-        stores = parts.stores
-        groups = parts.groups
-        membership = parts.membership
-        registry = parts.registry
-        turns = parts.turns
+            starter.logger, clock: starter.environment.clock, limits: starter.configuration.limits.telemetry)
+        id = identity.nodeID
+        clusterID = identity.clusterID
+        incarnation = identity.incarnation
+        self.instance = instance
+        self.advertisedAddress = advertisedAddress
+        server = starter.server
+        listener = starter.listener
+        dataDirectory = starter.dataDirectory
+        self.durableLog = durableLog
+        self.stores = stores
+        self.groups = groups
+        self.membership = membership
+        registry = starter.registry
+        turns = starter.turns
         snapshotBudget = SnapshotBudget(
-            byteCountMax: UInt64(limits.node.snapshotPartByteCount), snapshotCountMax: UInt64(parts.groups.count))
-        random = SeededRandom(seed: parts.environment.randomSeed)
+            byteCountMax: UInt64(limits.node.snapshotPartByteCount), snapshotCountMax: UInt64(groups.count))
+        random = SeededRandom(seed: starter.environment.randomSeed)
         clusterClock = ClusterClock(slewPartsPerMillionMax: limits.node.clockSlewPartsPerMillionMax)
         metrics = NodeMetrics()
         writes = WriteQueue(
@@ -126,7 +126,7 @@ public final class Node {
             byteCountMax: limits.log.batchByteCountMax,
             fullDiskRetry: .milliseconds(limits.node.fullDiskRetryMilliseconds))
         links = PeerLinks(
-            environment: environment, limits: limits, logger: parts.logger,
+            environment: environment, limits: limits, logger: starter.logger,
             greeting: PeerHandshake(
                 clusterID: clusterID, nodeID: id, address: advertisedAddress, instance: instance))
     }

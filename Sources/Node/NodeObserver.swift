@@ -81,14 +81,11 @@ extension Node {
         groups[group].flatMap { try? $0.core.core.log.term(at: index) }
     }
 
-    /// The bytes of the state that the group has applied.
-    public func observedState(of group: GroupID) -> [UInt8] { groups[group]?.machine.snapshot() ?? [] }
-
-    /// Whether `observedState` is the same on the other node, found out without making it where it is large.
+    /// Whether the group has applied the same state on the other node.
     /// Runs that ended at `compared` or before are not looked at again.
     public func hasSameState(as other: Node, in group: GroupID, compared: LogIndex = 0) -> Bool {
         guard let mine = observedMachine(of: group), let theirs = other.observedMachine(of: group) else {
-            return observedState(of: group) == other.observedState(of: group)
+            return membership.state == other.membership.state
         }
         guard mine.hasSameState(as: theirs, compared: compared) else { return false }
         guard let mine = observedExecutions(of: group), let theirs = other.observedExecutions(of: group) else {

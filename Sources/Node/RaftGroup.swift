@@ -107,22 +107,15 @@ final class RaftGroup {
         self.machine = machine
         workflows = machine as? WorkflowGroupMachine
         log = MemoryStorage()
-        configuration = recovered.snapshot?.metadata.confState ?? ConfState()
-        appliedIndex = recovered.snapshot?.metadata.index ?? 0
-        appliedTerm = recovered.snapshot?.metadata.term ?? 0
+        configuration = recovered.stored?.head.metadata.confState ?? ConfState()
+        appliedIndex = recovered.stored?.head.metadata.index ?? 0
+        appliedTerm = recovered.stored?.head.metadata.term ?? 0
         storedIndex = appliedIndex
-        appliedDigest = 0
+        appliedDigest = recovered.stored?.head.digest ?? 0
         do {
-            if let snapshot = recovered.snapshot {
-                if let stored = recovered.stored {
-                    appliedDigest = stored.head.digest
-                    try machine.restore(stored)
-                } else {
-                    let content = try GroupSnapshot(decoding: snapshot.data)
-                    appliedDigest = content.digest
-                    try machine.restore(content.machine)
-                }
-                try log.applySnapshot(Snapshot(metadata: snapshot.metadata, data: []))
+            if let stored = recovered.stored {
+                try machine.restore(stored)
+                try log.applySnapshot(Snapshot(metadata: stored.head.metadata, data: []))
             }
             log.append(recovered.entries)
             recoveredEnd = log.lastIndex

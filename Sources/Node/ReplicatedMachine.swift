@@ -68,11 +68,11 @@ protocol ReplicatedMachine: AnyObject {
     func apply(
         _ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, _ proposed: ProposedCommand?
     ) -> (result: AppliedResult, effects: [Effect])
-    func snapshot() -> [UInt8]
-    func restore(_ snapshot: [UInt8]) throws(MalformedBytes)
+    /// Reads this machine's part of a `SnapshotFile`.
+    func state(inSnapshot bytes: [UInt8]) throws(MalformedBytes) -> PreparedState
     /// The next batch is not to wait for others to come with it.
     var wantsStoring: Bool { get }
-    /// Adds what has changed since the last batch; everything, after `restore` from a snapshot and at the beginning.
+    /// Adds what has changed since the last batch; everything, if the batch replaces the machine or the store has nothing yet.
     func fill(_ batch: inout StateBatch)
     /// Makes of a stored state, on any thread, what this machine takes in the place of its own.
     var preparation: @Sendable (StoredState) throws(ImpossibleContent) -> PreparedState { get }
@@ -84,6 +84,14 @@ extension ReplicatedMachine {
 
     func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry) -> (result: AppliedResult, effects: [Effect]) {
         apply(payload, entry, nil)
+    }
+
+    /// The whole state, for a state store that begins with it.
+    func firstBatch(_ head: StateHead) -> StateBatch {
+        var batch = StateBatch(head: head)
+        batch.replacesMachine = true
+        fill(&batch)
+        return batch
     }
 
     func restore(_ stored: StoredState) throws(ImpossibleContent) { take(try preparation(stored)) }
@@ -106,8 +114,8 @@ final class WorkflowGroupMachine: ReplicatedMachine {
     /// The runs that SDK workers advance. No workflow id has a running one here and there.
     private(set) var executions: ExecutionMachine
     private var executionEffects = DoubleBuffer<ExecutionEffect>()
-    private let group: GroupID
-    private let limits: WorkflowLimits
+    let group: GroupID
+    let limits: WorkflowLimits
     private let injectedBugs: NodeInjectedBugs
     /// An older program that finds the command in the log, and not yet in the store, would misread the state.
     var wantsStoring = false
@@ -201,76 +209,6 @@ final class WorkflowGroupMachine: ReplicatedMachine {
     func begin(requestKey: SipKey, at milliseconds: Int64, keepsFunctions: Bool) {
         machine.use(MachineSettings(limits, requestKey: requestKey), at: milliseconds)
         if keepsFunctions { executions.keepFunctions() }
-    }
-
-    /// The first byte of a snapshot that holds both machines. That of a `WorkflowMachine` alone begins with its version.
-    private static let bothMachines: UInt8 = 0x80
-    /// Likewise, when runs of functions begin in the newer one.
-    private static let oneForRuns: UInt8 = 0x81
-
-    func snapshot() -> [UInt8] {
-        let workflows = machine.snapshot()
-        guard !executions.isUnused else { return workflows }
-        var writer = ByteWriter(capacity: workflows.count + executions.byteCount)
-        writer.append(executions.keepsFunctions ? Self.oneForRuns : Self.bothMachines)
-        writer.append(string: workflows)
-        let runs = executions.allRuns()
-        writer.append(varint: UInt64(runs.count))
-        for run in runs {
-            writer.append(varint: run.id.index.rawValue)
-            writer.append(string: run.state.encoded())
-            writer.append(string: run.history.bytes)
-        }
-        writer.append(varint: executions.newestForgotten.rawValue)
-        let attributes = executions.searchAttributes.sorted { $0.key < $1.key }
-        writer.append(varint: UInt64(attributes.count))
-        for (name, type) in attributes {
-            writer.append(text: name)
-            writer.append(varint: UInt64(UInt32(bitPattern: type.rawValue)))
-        }
-        return writer.bytes
-    }
-
-    func restore(_ snapshot: [UInt8]) throws(MalformedBytes) {
-        var executions = ExecutionMachine(group: group)
-        if let first = snapshot.first, first == Self.bothMachines || first == Self.oneForRuns {
-            var reader = ByteReader(Array(snapshot.dropFirst()))
-            machine = try WorkflowMachine(snapshot: try reader.string(), limits: limits)
-            executions = try Self.readExecutions(&reader, group)
-            if first == Self.oneForRuns { executions.keepFunctions() }
-        } else {
-            machine = try WorkflowMachine(snapshot: snapshot, limits: limits)
-        }
-        self.executions = executions
-        mustReplaceStored = true
-        prepare()
-    }
-
-    private static func readExecutions(
-        _ reader: inout ByteReader, _ group: GroupID
-    ) throws(MalformedBytes) -> ExecutionMachine {
-        var stored: [StoredExecution] = []
-        for _ in 0..<(try reader.varint()) {
-            let index = LogIndex(rawValue: try reader.varint())
-            guard let state = try? ExecutionState(decoding: try reader.string()) else {
-                throw MalformedBytes(offset: 0, expected: "the state of run \(index)")
-            }
-            stored.append(
-                StoredExecution(index: index, state: state, firstEventID: 1, events: try reader.string()))
-        }
-        let newestForgotten = LogIndex(rawValue: try reader.varint())
-        var attributes: [String: Int32] = [:]
-        for _ in 0..<(try reader.varint()) {
-            let name = String(decoding: try reader.string(), as: UTF8.self)
-            attributes[name] = Int32(truncatingIfNeeded: try reader.varint())
-        }
-        try reader.end()
-        do throws(ImpossibleContent) {
-            return try ExecutionMachine(
-                group: group, stored, newestForgotten: newestForgotten, searchAttributes: attributes)
-        } catch {
-            throw MalformedBytes(offset: 0, expected: error.description)
-        }
     }
 
     var preparation: @Sendable (StoredState) throws(ImpossibleContent) -> PreparedState {

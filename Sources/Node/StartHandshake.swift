@@ -16,13 +16,8 @@ struct StartHandshake {
     let request: HandshakeRequest
 
     /// The members of the cluster with all entries of the directory's log, committed or not: where to ask, nothing else.
-    static func members(_ membership: MembershipMachine, _ entries: [Entry]) throws(NodeError) -> [MembershipRecord] {
-        let latest = MembershipMachine()
-        do {
-            try latest.restore(membership.snapshot())
-        } catch {
-            throw .cannotRestore(group: .membership, reason: "\(error)")
-        }
+    static func members(_ membership: MembershipMachine, _ entries: [Entry]) -> [MembershipRecord] {
+        let latest = MembershipMachine(membership.state)
         for entry in entries where entry.kind == .normal {
             guard let envelope = try? ProposalEnvelope(decoding: entry.data) else { continue }
             let index = AppliedEntry(

@@ -360,12 +360,12 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
 
     // MARK: - Now and then
 
-    /// Nodes that have applied the same have to be in the same state; with `bytes` also in the bytes of their snapshots,
-    /// and in runs that had ended when they were compared before.
-    func compareStates(_ nodes: [Node], bytes: Bool = false) {
+    /// Nodes that have applied the same have to be in the same state; with `whole` also
+    /// in runs that had ended when they were compared before.
+    func compareStates(_ nodes: [Node], whole: Bool = false) {
         guard let groups = nodes.first?.observedGroups.map(\.id) else { return }
         for group in groups {
-            let known = bytes ? 0 : compared[group] ?? 0
+            let known = whole ? 0 : compared[group] ?? 0
             var seen: [LogIndex: Node] = [:]
             for node in nodes {
                 guard let applied = node.observedGroups.first(where: { $0.id == group })?.appliedIndex else { continue }
@@ -373,9 +373,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
                     seen[applied] = node
                     continue
                 }
-                if !node.hasSameState(as: other, in: group, compared: known)
-                    || bytes && !isEqual(node.observedState(of: group), other.observedState(of: group))
-                {
+                if !node.hasSameState(as: other, in: group, compared: known) {
                     fail(
                         "equal state at equal index",
                         "group \(group), index \(applied): nodes \(other.id) and \(node.id) differ")
@@ -383,18 +381,6 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             }
             if seen.count == 1, let index = seen.keys.first { compared[group] = index }
         }
-    }
-
-    /// At once, where `==` would compare one byte after the other.
-    private func isEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
-        let byteCount = left.count
-        return byteCount == right.count
-            && left.withUnsafeBytes { left in
-                right.withUnsafeBytes { right in
-                    guard let left = left.baseAddress, let right = right.baseAddress else { return true }
-                    return memcmp(left, right, byteCount) == 0
-                }
-            }
     }
 
     /// The result of a step that was recorded at any time, on any node.

@@ -243,7 +243,7 @@ final class Simulation {
 
     private func endTogether() {
         guard checker.violation == nil else { return }
-        checker.compareStates(members.compactMap(\.node), bytes: true)
+        checker.compareStates(members.compactMap(\.node), whole: true)
     }
 
     private func checkEnd() {

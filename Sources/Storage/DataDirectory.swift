@@ -226,7 +226,6 @@ public final class DataDirectory {
     /// Where the set of data is made that is to take the place of the one in use.
     public struct NextData: Sendable {
         public let logPath: String
-        public let snapshotsPath: String
         public let statePath: String
         fileprivate let generation: UInt32
     }
@@ -240,7 +239,6 @@ public final class DataDirectory {
         try dropUnusedData()
         return NextData(
             logPath: filePath(path, Self.dataName("log", generation + 1)),
-            snapshotsPath: filePath(path, Self.dataName("snapshots", generation + 1)),
             statePath: filePath(path, Self.dataName("state", generation + 1)), generation: generation + 1)
     }
 

@@ -6,6 +6,7 @@ import RaftoralWorkflow
 import XCTest
 
 @testable import RaftoralNode
+@testable import RaftoralStorage
 
 /// A long log that is committed and not applied, as a start finds it: applied in bounded pieces, one a turn.
 final class BacklogTests: XCTestCase {
@@ -24,7 +25,6 @@ final class BacklogTests: XCTestCase {
     private func makeGroup(_ limits: Limits, payloadByteCount: Int = 40) throws -> RaftGroup {
         let machine = WorkflowGroupMachine(group: 1, limits: limits.workflow)
         let metadata = SnapshotMetadata(index: Self.begin, term: 1, confState: ConfState(voters: [1, 2, 3]))
-        let content = GroupSnapshot(digest: 0, machine: machine.snapshot())
         let entries = (1...Self.entryCount).map { number in
             let origin = ProposalID(node: 1, incarnation: 1, sequence: number)
             let payload = [UInt8](repeating: 0, count: payloadByteCount)
@@ -34,7 +34,7 @@ final class BacklogTests: XCTestCase {
         return try RaftGroup(
             id: 1, node: 1, incarnation: 2,
             recovered: GroupRecovery(
-                snapshot: Snapshot(metadata: metadata, data: content.encoded()),
+                stored: StoredState(head: StateHead(metadata: metadata, digest: 0)),
                 hardState: HardState(term: 1, vote: 2, commit: Self.begin + Self.entryCount), entries: entries),
             machine: machine, limits: limits, random: SeededRandom(seed: 1))
     }

@@ -72,9 +72,9 @@ final class MembershipMachineTests: XCTestCase {
         _ = add("c:1")
         _ = apply(.remove(.init(nodeID: 3)))
         let other = MembershipMachine()
-        try other.restore(membership.snapshot())
+        other.take(try other.state(inSnapshot: membership.state.encoded()))
         XCTAssertEqual(other.state, membership.state)
-        XCTAssertThrowsError(try other.restore([0xFF, 0xFF, 0x01]))
+        XCTAssertThrowsError(try other.state(inSnapshot: [0xFF, 0xFF, 0x01]))
     }
 
     func test_whoAsksAgainFromAnotherAddressIsTheSameJoiner() {

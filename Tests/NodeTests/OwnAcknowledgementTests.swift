@@ -4,6 +4,7 @@ import RaftoralWorkflow
 import XCTest
 
 @testable import RaftoralNode
+@testable import RaftoralStorage
 
 /// What a leader says that it has acknowledged itself: its next start is refused when its log ends before that.
 final class OwnAcknowledgementTests: XCTestCase {
@@ -11,11 +12,10 @@ final class OwnAcknowledgementTests: XCTestCase {
         let limits = Limits()
         let machine = WorkflowGroupMachine(group: 1, limits: limits.workflow)
         let metadata = SnapshotMetadata(index: 1, term: 1, confState: ConfState(voters: [1, 2, 3]))
-        let content = GroupSnapshot(digest: 0, machine: machine.snapshot())
         let group = try RaftGroup(
             id: 1, node: 1, incarnation: 1,
             recovered: GroupRecovery(
-                snapshot: Snapshot(metadata: metadata, data: content.encoded()),
+                stored: StoredState(head: StateHead(metadata: metadata, digest: 0)),
                 hardState: HardState(term: 1, vote: .none, commit: 1)),
             machine: machine, limits: limits, random: SeededRandom(seed: 1))
         var unwritten: [Message] = []

@@ -251,14 +251,6 @@ final class PendingTests: XCTestCase {
         XCTAssertEqual(wide.usedByteCount, 0)
     }
 
-    func test_groupSnapshotsAreReadBackOrRefused() throws {
-        let bytes = GroupSnapshot(digest: 5, machine: [1, 2]).encoded()
-        let read = try GroupSnapshot(decoding: bytes)
-        XCTAssertEqual(read.digest, 5)
-        XCTAssertEqual(read.machine, [1, 2])
-        for count in 0..<bytes.count { XCTAssertThrowsError(try GroupSnapshot(decoding: Array(bytes.prefix(count)))) }
-    }
-
     func test_theDigestTellsEntriesApart() {
         let entry = Entry(term: 1, index: 1, kind: .normal, data: [1])
         let other = Entry(term: 2, index: 1, kind: .normal, data: [1])

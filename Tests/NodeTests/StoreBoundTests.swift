@@ -5,17 +5,17 @@ import RaftoralWorkflow
 import XCTest
 
 @testable import RaftoralNode
+@testable import RaftoralStorage
 
 /// How far a group may go ahead of its state store.
 final class StoreBoundTests: XCTestCase {
     private func makeGroup(_ limits: Limits) throws -> RaftGroup {
         let machine = WorkflowGroupMachine(group: 1, limits: limits.workflow)
         let metadata = SnapshotMetadata(index: 1, term: 1, confState: ConfState(voters: [1]))
-        let content = GroupSnapshot(digest: 0, machine: machine.snapshot())
         let group = try RaftGroup(
             id: 1, node: 1, incarnation: 1,
             recovered: GroupRecovery(
-                snapshot: Snapshot(metadata: metadata, data: content.encoded()),
+                stored: StoredState(head: StateHead(metadata: metadata, digest: 0)),
                 hardState: HardState(term: 1, vote: .none, commit: 1)),
             machine: machine, limits: limits, random: SeededRandom(seed: 1))
         try group.core.campaign()

@@ -75,10 +75,8 @@ def test_log_verify_refuses_what_a_start_refuses(processes):
     put(node, "key")
     stop(node)
     directory = processes.directory / data(node)
-    snapshot = next((directory / "snapshots").iterdir())
     for name, damage in {
         "identity": lambda path: flip(path, 20),
-        f"snapshots/{snapshot.name}": lambda path: flip(path, 60),
         "state/1.state": lambda path: flip(path, 300),
         "state/1.state.damaged": lambda path: path.write_text("4096 found in use"),
     }.items():

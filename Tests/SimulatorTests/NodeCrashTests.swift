@@ -94,7 +94,7 @@ final class NodeCrashTests: XCTestCase {
             disk.killProcess()
             let sound = TestMachine(disk: disk.copy())
             guard case .success = sound.start() else { return XCTFail("\(sound.outcomeText)") }
-            let state = sound.state
+            let state = try XCTUnwrap(sound.node)
             sound.end()
             // The state stores are most of it, and their own tests flip all bytes of theirs: a sample has fewer of these. A prime
             // number, so that all places in a page have their turn.
@@ -117,12 +117,14 @@ final class NodeCrashTests: XCTestCase {
         table.print()
     }
 
-    private func startAfterFlip(_ disk: FaultDisk, _ context: String, soundState: [[UInt8]]) throws -> String {
+    private func startAfterFlip(_ disk: FaultDisk, _ context: String, soundState: Node) throws -> String {
         let node = TestMachine(disk: disk)
         defer { node.end() }
         switch node.start() {
         case .success:
-            XCTAssertEqual(node.state, soundState, context)
+            for group in soundState.observedGroups {
+                XCTAssertEqual(node.node?.hasSameState(as: soundState, in: group.id), true, context)
+            }
             return "unharmed"
         case .failure(.storage(.damaged(let file, let index, _))):
             let length = try XCTUnwrap(disk.contents(file), "\(context): \(file)").count

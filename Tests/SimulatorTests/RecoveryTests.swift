@@ -80,9 +80,9 @@ final class RecoveryTests: XCTestCase {
             _ = try XCTUnwrap(TestMachine(disk: disk).recover(seed: UInt64(round))).get()
         }
         let found = try storedRuns(in: "/data/state.3", on: disk)
-        // The machine remembers the two newest ones, in its snapshot.
+        // The machine remembers the two newest ones.
         XCTAssertEqual(found.forgotten.map(\.workflowID).sorted(), Array(expected.dropLast(2)))
-        XCTAssertEqual(found.remembered, [])
+        XCTAssertEqual(found.remembered.map(\.workflowID).sorted(), Array(expected.suffix(2)))
     }
 
     func test_aDamagedStoreDoesNotKeepTheRestBack() throws {

@@ -238,9 +238,6 @@ final class TestMachine {
         node?.observedVariable(key, in: .firstWorkflows).map { String(decoding: $0.value, as: UTF8.self) }
     }
 
-    /// The states of all groups, as bytes.
-    var state: [[UInt8]] { node.map { node in node.observedGroups.map { node.observedState(of: $0.id) } } ?? [] }
-
     func shutDown() {
         guard let node else { return }
         let answer = Answer<Void, GRPCStatus>()

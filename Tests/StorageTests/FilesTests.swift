@@ -68,24 +68,4 @@ final class FilesTests: XCTestCase {
         XCTAssertEqual(try again.beginIncarnation(), 1)
         again.close()
     }
-
-    func test_snapshotsOverFilesReplaceEachOther() throws {
-        let loop = try EventLoop()
-        let store = try SnapshotStore(directory: directory + "/snapshots", disk: FileDisk(), work: loop.work)
-        let snapshots = [3, 9].map {
-            Snapshot(metadata: SnapshotMetadata(index: $0, term: 1), data: [UInt8](repeating: 5, count: 3 << 20))
-        }
-        var savedCount = 0
-        for snapshot in snapshots {
-            store.save(1, snapshot) { result in
-                if case .failure(let error) = result { XCTFail("\(error)") }
-                savedCount += 1
-                if savedCount == 2 { loop.stop() }
-            }
-        }
-        loop.run()
-        loop.close()
-        XCTAssertEqual(try store.load(1), snapshots[1])
-        XCTAssertEqual(try FileDisk().list(directory + "/snapshots"), ["1-9.snapshot"])
-    }
 }

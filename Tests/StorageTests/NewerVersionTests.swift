@@ -24,23 +24,6 @@ final class NewerVersionTests: XCTestCase {
         try database.checkpoint()
     }
 
-    func test_aSnapshot() throws {
-        let disk = FaultDisk()
-        let work = ManualWork()
-        let store = try SnapshotStore(directory: "/data/snapshots", disk: disk, work: work)
-        let snapshot = Snapshot(
-            metadata: SnapshotMetadata(index: 5, term: 2, confState: ConfState(voters: [1])), data: [1, 2, 3])
-        store.save(1, snapshot) { _ in }
-        work.runUntilIdle()
-        let path = "/data/snapshots/1-5.snapshot"
-        var bytes = try XCTUnwrap(disk.contents(path))
-        let headerEnd = bytes.count - snapshot.data.count
-        bytes[8] = 2
-        bytes.replaceSubrange(..<headerEnd, with: withChecksum(Array(bytes[..<headerEnd])))
-        disk.setContents(path, bytes)
-        expectNewer(path, found: 2, known: 1) { _ = try store.load(1) }
-    }
-
     func test_aStateStore() throws {
         let disk = FaultDisk()
         let work = ManualWork()

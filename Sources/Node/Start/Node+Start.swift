@@ -6,26 +6,6 @@ import RaftoralMessages
 import RaftoralTransport
 import RaftoralWorkflow
 
-/// What `Node.start` has put together before there is a node.
-struct NodeParts {
-    var configuration: NodeConfiguration
-    var environment: Environment
-    var logger: Logger
-    var identity: NodeIdentity
-    var instance: NodeInstance
-    var advertisedAddress: HostPort
-    var server: GRPCServer
-    var listener: any Listener
-    var dataDirectory: DataDirectory
-    var log: DurableLog
-    var snapshots: SnapshotStore
-    var stores: FlatMap<GroupID, GroupStore>
-    var groups: [RaftGroup]
-    var membership: MembershipMachine
-    var registry: WorkflowRegistry
-    var turns: NodeTurns
-}
-
 /// The node's place in the loop's turn: before that of everything that flushes what it writes. Keeps the node alive
 /// until it has ended.
 final class NodeTurns {

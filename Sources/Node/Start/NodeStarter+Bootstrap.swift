@@ -30,30 +30,23 @@ extension NodeStarter {
                 requestKey: key, at: environment.clock.wallMilliseconds,
                 keepsFunctions: configuration.protocolLevel >= Version.functionsLevel)
         }
-        try await write(firstSnapshotOf: .membership, membership, voter: id, &opened)
-        try await write(firstSnapshotOf: .firstWorkflows, workflows, voter: id, &opened)
+        try await begin(.membership, membership, voter: id, &opened)
+        try await begin(.firstWorkflows, workflows, voter: id, &opened)
         identity.groups = groups
         try save(identity)
         return try await serve(identity, advertised, opened, members: 1)
     }
 
-    /// Every group begins with a snapshot at index 1 that names its first voter.
-    func write(
-        firstSnapshotOf group: GroupID, _ machine: any ReplicatedMachine, voter: NodeID, _ opened: inout OpenedStorage
+    /// Every group begins with a state at index 1 that names its first voter.
+    private func begin(
+        _ group: GroupID, _ machine: any ReplicatedMachine, voter: NodeID, _ opened: inout OpenedStorage
     ) async throws(NodeError) {
         let metadata = SnapshotMetadata(index: 1, term: 1, confState: ConfState(voters: [voter]))
-        let snapshot = Snapshot(
-            metadata: metadata, data: GroupSnapshot(digest: 0, machine: machine.snapshot()).encoded())
+        let batch = machine.firstBatch(StateHead(metadata: metadata, digest: 0))
+        try onStorage { () throws(StorageError) in try openStore(of: group).begin(with: batch) }
         let hardState = HardState(term: 1, vote: .none, commit: 1)
-        let snapshots = opened.snapshots
-        let saved = await withCheckedContinuation { continuation in
-            snapshots.save(group, snapshot) { continuation.resume(returning: $0) }
-        }
-        if case .failure(let error) = saved { throw .storage(error) }
         // An earlier bootstrap may have come as far as this before it was interrupted: a log begins only once.
-        if opened.recovered[group] == nil {
-            try await append([.snapshot(group, metadata), .hardState(group, hardState)], to: opened.log)
-        }
+        if opened.recovered[group] == nil { try await opened.log.restart(group, after: metadata, hardState) }
         opened.recovered[group] = RecoveredGroup(
             hardState: hardState, snapshot: metadata, start: LogPoint(index: metadata.index, term: metadata.term))
     }

@@ -56,9 +56,9 @@ extension NodeStarter {
     func openLeftover() throws(NodeError) -> OpenedStorage? {
         guard dataDirectory.identity != nil else { return nil }
         let opened = try openStorage()
-        let saved: [GroupID]
-        do { saved = try opened.snapshots.groups() } catch { throw .storage(error) }
-        guard opened.recovered.isEmpty, saved.isEmpty else {
+        // A bootstrap writes this state first.
+        let saved = try loadState(of: .membership)
+        guard opened.recovered.isEmpty, saved == nil else {
             throw .joinRefused(
                 reason: "\(configuration.dataDirectory) holds the beginning of another cluster: empty it first")
         }

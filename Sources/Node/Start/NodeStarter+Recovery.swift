@@ -5,53 +5,65 @@ import RaftoralMessages
 import RaftoralTransport
 import RaftoralWorkflow
 
-// What the state store, snapshots and the log hold of each group.
+/// What the data directory held for a group.
+struct GroupRecovery {
+    var stored: StoredState?
+    var hardState = HardState()
+    var entries: [Entry] = []
+}
+
+// What the state store and the log hold of each group.
 extension NodeStarter {
-    func recover(
-        _ groups: [GroupID], _ opened: inout OpenedStorage
-    ) async throws(NodeError) -> [GroupID: GroupRecovery] {
+    func recover(_ groups: [GroupID], _ opened: OpenedStorage) async throws(NodeError) -> [GroupID: GroupRecovery] {
         var recoveries: [GroupID: GroupRecovery] = [:]
         for group in groups {
             let found = opened.recovered[group] ?? RecoveredGroup()
-            var (snapshot, stored) = try loadState(of: group, opened)
-            if let head = stored?.head, head.metadata.index >= snapshot?.metadata.index ?? 0 {
-                snapshot = Snapshot(metadata: head.metadata, data: [])
-            } else {
-                stored = nil
-            }
-            recoveries[group] = try await recover(group, snapshot, found, opened.log)
-            recoveries[group]?.stored = stored
+            recoveries[group] = try await recover(group, try loadState(of: group), found, opened.log)
         }
         return recoveries
     }
 
-    /// The newest snapshot that another node sent, and what the state store holds: the newer one counts.
-    func loadState(
-        of group: GroupID, _ opened: OpenedStorage
-    ) throws(NodeError) -> (Snapshot?, StoredState?) {
-        do {
-            let store = try StateStore(
-                group, directory: dataDirectory.statePath, disk: environment.disk, work: environment.work,
-                limits: configuration.limits.state)
-            openedStores[group] = store
-            return (try opened.snapshots.load(group), try store.load())
-        } catch {
-            throw .storage(error)
-        }
+    func openStore(of group: GroupID) throws(StorageError) -> StateStore {
+        if let store = openedStores[group] { return store }
+        let store = try StateStore(
+            group, directory: dataDirectory.statePath, disk: environment.disk, work: environment.work,
+            limits: configuration.limits.state)
+        openedStores[group] = store
+        return store
     }
 
-    /// The newest snapshot and the log after it.
-    func recover(
-        _ group: GroupID, _ snapshot: Snapshot?, _ found: RecoveredGroup, _ log: DurableLog
+    /// What the state store holds. A snapshot file that is newer moves into it first.
+    func loadState(of group: GroupID) throws(NodeError) -> StoredState? {
+        let (directory, disk) = (dataDirectory.snapshotsPath, environment.disk)
+        let store = try onStorage { () throws(StorageError) in try openStore(of: group) }
+        let snapshot = try onStorage { () throws(StorageError) in
+            try SnapshotFile.newest(of: group, in: directory, disk: disk)
+        }
+        var stored = try onStorage(store.load)
+        guard let snapshot else { return stored }
+        if snapshot.metadata.index > stored?.head.metadata.index ?? 0 {
+            let machine = makeMachine(of: group, MembershipMachine())
+            let head = try machine.restore(snapshot, of: group)
+            try onStorage { () throws(StorageError) in try store.begin(with: machine.firstBatch(head)) }
+            stored = try onStorage(store.load)
+        }
+        try onStorage { () throws(StorageError) in try SnapshotFile.removeAll(of: group, in: directory, disk: disk) }
+        return stored
+    }
+
+    /// The stored state and the log after it.
+    private func recover(
+        _ group: GroupID, _ stored: StoredState?, _ found: RecoveredGroup, _ log: DurableLog
     ) async throws(NodeError) -> GroupRecovery {
-        var recovery = GroupRecovery(snapshot: snapshot, hardState: found.hardState)
+        var recovery = GroupRecovery(stored: stored, hardState: found.hardState)
         if configuration.injectedBugs.contains(.forgetsHardState) {
-            recovery.hardState.term = found.entries.last?.term ?? snapshot?.metadata.term ?? 0
+            recovery.hardState.term = found.entries.last?.term ?? stored?.head.metadata.term ?? 0
             recovery.hardState.vote = .none
         }
-        guard let metadata = snapshot?.metadata else {
+        guard let metadata = stored?.head.metadata else {
             guard found.start.index == 0 else {
-                throw .cannotRestore(group: group, reason: "the log begins after a snapshot whose file is missing")
+                throw .cannotRestore(
+                    group: group, reason: "the state store is missing or empty, and the log begins after it")
             }
             recovery.entries = found.entries
             return recovery
@@ -73,15 +85,8 @@ extension NodeStarter {
             recovery.entries = Array(found.entries.drop { $0.index <= metadata.index })
         } else {
             // A snapshot from another node was saved, and the log did not get to say that it restarts after it.
-            try await append([.snapshot(group, metadata), .hardState(group, recovery.hardState)], to: log)
+            try await log.restart(group, after: metadata, recovery.hardState)
         }
         return recovery
-    }
-
-    func append(_ records: [LogRecord], to log: DurableLog) async throws(NodeError) {
-        let result = await withCheckedContinuation { continuation in
-            log.append(records) { continuation.resume(returning: $0) }
-        }
-        if case .failure(let error) = result { throw .storage(error) }
     }
 }

@@ -18,8 +18,7 @@ extension NodeStarter {
         } catch {
             throw .storage(error)
         }
-        var opened = opened
-        let recoveries = try await recover(identity.groups, &opened)
+        let recoveries = try await recover(identity.groups, opened)
         let membership = MembershipMachine()
         membership.injectedBugs = configuration.injectedBugs
         let groups = try makeGroups(identity, membership, recoveries)
@@ -27,7 +26,7 @@ extension NodeStarter {
             nodeID: identity.nodeID, incarnation: identity.incarnation, token: random.next(),
             positions: groups.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
         if members == nil {
-            let known = try StartHandshake.members(membership, recoveries[.membership]?.entries ?? [])
+            let known = StartHandshake.members(membership, recoveries[.membership]?.entries ?? [])
             try await StartHandshake(
                 environment: environment, limits: configuration.limits, directory: configuration.dataDirectory,
                 request: HandshakeRequest(clusterID: identity.clusterID, instance: instance)
@@ -35,13 +34,8 @@ extension NodeStarter {
         }
         report(.clusterNodes(members ?? max(1, membership.state.members.count)))
         let node = Node(
-            NodeParts(
-                configuration: configuration, environment: environment, logger: logger, identity: identity,
-                instance: instance,
-                advertisedAddress: advertised, server: server, listener: listener, dataDirectory: dataDirectory,
-                log: opened.log, snapshots: opened.snapshots,
-                stores: groupStores(recoveries),
-                groups: groups, membership: membership, registry: registry, turns: turns))
+            self, identity: identity, instance: instance, advertisedAddress: advertised, durableLog: opened.log,
+            stores: groupStores(recoveries), groups: groups, membership: membership)
         node.startRuntimes()
         node.registerServices()
         node.begin()
@@ -71,19 +65,21 @@ extension NodeStarter {
         return stores
     }
 
+    func makeMachine(of group: GroupID, _ membership: MembershipMachine) -> any ReplicatedMachine {
+        if group == .membership { return membership }
+        return WorkflowGroupMachine(
+            group: group, limits: configuration.limits.workflow, injectedBugs: configuration.injectedBugs)
+    }
+
     func makeGroups(
         _ identity: NodeIdentity, _ membership: MembershipMachine, _ recoveries: [GroupID: GroupRecovery]
     ) throws(NodeError) -> [RaftGroup] {
         var groups: [RaftGroup] = []
         for id in identity.groups.sorted() {
-            let machine: any ReplicatedMachine =
-                id == .membership
-                ? membership
-                : WorkflowGroupMachine(
-                    group: id, limits: configuration.limits.workflow, injectedBugs: configuration.injectedBugs)
             let group = try RaftGroup(
                 id: id, node: identity.nodeID, incarnation: identity.incarnation,
-                recovered: recoveries[id] ?? GroupRecovery(), machine: machine, limits: configuration.limits,
+                recovered: recoveries[id] ?? GroupRecovery(), machine: makeMachine(of: id, membership),
+                limits: configuration.limits,
                 random: SeededRandom(seed: random.next()), injectedCoreBugs: configuration.injectedCoreBugs)
             group.observer = configuration.observer
             group.injectedBugs = configuration.injectedBugs

@@ -123,7 +123,6 @@ final class NodeStarter {
     struct OpenedStorage {
         var log: DurableLog
         var recovered: [GroupID: RecoveredGroup]
-        var snapshots: SnapshotStore
     }
 
     func openStorage() throws(NodeError) -> OpenedStorage {
@@ -132,10 +131,7 @@ final class NodeStarter {
                 directory: dataDirectory.logPath, disk: environment.disk, work: environment.work,
                 limits: configuration.limits.log)
             openedLog = log
-            let snapshots = try SnapshotStore(
-                directory: dataDirectory.snapshotsPath, disk: environment.disk, work: environment.work,
-                limits: configuration.limits.log)
-            return OpenedStorage(log: log, recovered: recovered, snapshots: snapshots)
+            return OpenedStorage(log: log, recovered: recovered)
         } catch {
             throw .storage(error)
         }
@@ -143,10 +139,6 @@ final class NodeStarter {
 
     func save(_ identity: NodeIdentity) throws(NodeError) {
         try onStorage { () throws(StorageError) in try dataDirectory.saveIdentity(identity) }
-    }
-
-    func onStorage(_ body: () throws(StorageError) -> Void) throws(NodeError) {
-        do { try body() } catch { throw .storage(error) }
     }
 }
 

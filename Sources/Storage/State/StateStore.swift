@@ -80,7 +80,7 @@ public final class StateStore {
     public static func read(
         _ group: GroupID, directory: String, disk: any Disk, limits: StateLimits = StateLimits()
     ) throws(StorageError) -> StoredState? {
-        let names = try names(in: directory, disk)
+        let names = try disk.names(in: directory)
         var newest: StoredState?
         if names.contains("\(group)\(suffix)") {
             newest = try read(group, path(of: group, in: directory), disk, limits)
@@ -118,20 +118,13 @@ public final class StateStore {
         }
     }
 
-    private static func names(in directory: String, _ disk: any Disk) throws(StorageError) -> [String] {
-        do throws(DiskError) { return try disk.list(directory) } catch {
-            if error.kind == .notFound { return [] }
-            throw StorageError(error)
-        }
-    }
-
     /// The store, or the image that would take its place.
     private static func openNewestAsItIs(
         _ group: GroupID, _ directory: String, _ disk: any Disk, _ limits: StateLimits
     ) throws(StorageError) -> StateRows? {
         var newest: StateRows?
         var index: LogIndex = 0
-        let names = try names(in: directory, disk)
+        let names = try disk.names(in: directory)
         if names.contains("\(group)\(suffix)") {
             let rows = try open(path(of: group, in: directory), disk, limits)
             newest = rows
@@ -216,6 +209,13 @@ public final class StateStore {
 
     /// What the machine knew as of the newest batch; nil before the first one. Blocks: for the start only.
     public func load() throws(StorageError) -> StoredState? { try file.rows.load(group: group) }
+
+    /// Writes a group's first state durably. Blocks: for the start only.
+    package func begin(with batch: StateBatch) throws(StorageError) {
+        try file.rows.apply(batch, group: group)
+        try file.rows.database.checkpoint()
+        try onDisk { () throws(DiskError) in try file.disk.synchronizeDirectory(parentDirectory(of: file.path)) }
+    }
 
     /// Writes the batch durably and as a whole. After `.noSpace` the store is as it was, and the same batch may be
     /// tried again; after any other error only a restart tells. `completion` runs once, on the loop, never before this
@@ -347,5 +347,15 @@ public final class StateStore {
         guard !isBusy, !waiting.isEmpty else { return }
         isBusy = true
         waiting.removeFirst()()
+    }
+}
+
+extension Disk {
+    /// None when the directory does not exist.
+    func names(in directory: String) throws(StorageError) -> [String] {
+        do throws(DiskError) { return try list(directory) } catch {
+            if error.kind == .notFound { return [] }
+            throw StorageError(error)
+        }
     }
 }

@@ -1,49 +1,17 @@
 import RaftoralBase
 
-// Version 1, all by `ByteWriter`:
+// The machine in a snapshot file, which nodes only read. Version 1, all by `ByteWriter`:
 //   version, group, revision, runs in order of their index, variables in order of their key,
 //   answers to requests in order of arrival, origins in order of their node.
-// Version 2 says of each run its trace context, too. It is written only when a run has one, which is never so before all
-// nodes can read it.
-// Version 3 is version 2, then the settings and the requests that are remembered by their fingerprints. It is written
-// once there are settings, which is never so before all nodes can read it.
+// Version 2 says of each run its trace context, too.
+// Version 3 is version 2, then the settings and the requests that are remembered by their fingerprints.
 // The indexes over the runs are built anew.
 extension WorkflowMachine {
-    private static var untraced: UInt8 { 1 }
-    private static var traced: UInt8 { 2 }
-    private static var settled: UInt8 { 3 }
+    static var untraced: UInt8 { 1 }
+    static var traced: UInt8 { 2 }
+    static var settled: UInt8 { 3 }
 
-    /// The state as bytes: equal states give equal bytes.
-    public func snapshot() -> [UInt8] {
-        var writer = ByteWriter(capacity: stateByteCount + requests.count * 24 + 4096)
-        let isTraced = settings != nil || runs.values.contains { $0.trace != nil }
-        writer.append(settings != nil ? Self.settled : isTraced ? Self.traced : Self.untraced)
-        writer.append(varint: group.rawValue)
-        writer.append(varint: revision)
-        writer.append(varint: UInt64(order.count))
-        order.ascending { index in
-            runs[index]?.write(to: &writer, isTraced: isTraced)
-            return true
-        }
-        let keys = variables.keys.sorted()
-        writer.append(varint: UInt64(keys.count))
-        for key in keys {
-            guard let variable = variables[key] else { continue }
-            writer.append(text: key.text)
-            writer.append(string: variable.value)
-            writer.append(varint: variable.revision)
-        }
-        answers.write(to: &writer)
-        writer.append(varint: UInt64(origins.count))
-        for node in origins.keys.sorted() {
-            writer.append(varint: node.rawValue)
-            origins[node]?.write(to: &writer)
-        }
-        writeSettings(to: &writer)
-        return writer.bytes
-    }
-
-    private func writeSettings(to writer: inout ByteWriter) {
+    func writeSettings(to writer: inout ByteWriter) {
         guard let settings = encodedSettings() else { return }
         writer.append(string: settings)
         let pieces = requests.pieces(from: 0)
@@ -67,7 +35,7 @@ extension WorkflowMachine {
         try restore(settings, pieces)
     }
 
-    /// Whether the other machine would write the same snapshot, found out without writing any. Runs that ended at
+    /// Whether the other machine has the same state. Runs that ended at
     /// `compared` or before are not looked at again.
     public func hasSameState(as other: WorkflowMachine, compared: LogIndex = 0) -> Bool {
         guard group == other.group, revision == other.revision, runs.count == other.runs.count,
@@ -155,7 +123,6 @@ extension WorkflowMachine {
 }
 
 extension WorkflowRun {
-    /// In all that `write` writes.
     fileprivate func isSame(as other: WorkflowRun) -> Bool {
         id.index == other.id.index && workflowID.isExactly(other.workflowID) && type.isExactly(other.type)
             && version == other.version && input == other.input && requestID.isExactly(other.requestID)
@@ -164,30 +131,6 @@ extension WorkflowRun {
             && ownerIncarnation == other.ownerIncarnation && epoch == other.epoch && stalled.isExactly(other.stalled)
             && endedMilliseconds == other.endedMilliseconds && endedIndex == other.endedIndex
             && result == other.result && failure.isExactly(other.failure) && records == other.records
-    }
-
-    fileprivate func write(to writer: inout ByteWriter, isTraced: Bool) {
-        writer.append(varint: id.index.rawValue)
-        writer.append(text: workflowID)
-        writer.append(text: type)
-        writer.append(varint: UInt64(version))
-        writer.append(input)
-        writer.append(text: requestID)
-        if isTraced { writer.append(text: trace?.description ?? "") }
-        writer.append(signed: startedMilliseconds)
-        writer.append(UInt8(status.rawValue))
-        writer.append(varint: owner.rawValue)
-        writer.append(varint: ownerIncarnation.rawValue)
-        writer.append(varint: epoch.rawValue)
-        writer.append(text: stalled)
-        if status.isEnded {
-            writer.append(signed: endedMilliseconds)
-            writer.append(varint: endedIndex.rawValue)
-            writer.append(optional: result)
-            writer.append(text: failure)
-        }
-        writer.append(varint: UInt64(records.count))
-        for record in records { record.write(to: &writer) }
     }
 
     fileprivate convenience init(
@@ -231,22 +174,6 @@ extension WorkflowRun {
 }
 
 extension HistoryEvent {
-    fileprivate func write(to writer: inout ByteWriter) {
-        writer.append(varint: UInt64(position))
-        writer.append(kind.rawValue)
-        writer.append(text: key)
-        writer.append(optional: value)
-        writer.append(text: failure)
-        writer.append(varint: UInt64(attempt))
-        writer.append(varint: epoch.rawValue)
-        writer.append(varint: index.rawValue)
-        writer.append(signed: timeMilliseconds)
-        if kind == .timer {
-            writer.append(signed: fireAtMilliseconds)
-            writer.append(isPending)
-        }
-    }
-
     fileprivate init(from reader: inout ByteReader) throws(MalformedBytes) {
         let position = try reader.varint32()
         guard let kind = HistoryEventKind(rawValue: try reader.byte()) else {
@@ -265,7 +192,7 @@ extension HistoryEvent {
 }
 
 extension RequestAnswers {
-    fileprivate func write(to writer: inout ByteWriter) {
+    func write(to writer: inout ByteWriter) {
         writer.append(varint: UInt64(order.count))
         for request in order {
             writer.append(request.kind.rawValue)
@@ -298,18 +225,6 @@ extension RequestAnswers {
                 }
             remember(request, answer, countMax: .max)
         }
-    }
-}
-
-extension ByteWriter {
-    fileprivate mutating func append(_ payload: Payload) {
-        append(text: payload.encoding)
-        append(string: payload.data)
-    }
-
-    fileprivate mutating func append(optional payload: Payload?) {
-        append(payload != nil)
-        if let payload { append(payload) }
     }
 }
 

@@ -21,13 +21,7 @@ struct AppliedLog {
 
     mutating func take(_ snapshot: Snapshot?) throws(NodeError) {
         guard let snapshot else { return }
-        do throws(MalformedBytes) {
-            let content = try GroupSnapshot(decoding: snapshot.data)
-            try machine.restore(content.machine)
-            digest = content.digest
-        } catch {
-            throw .cannotRestore(group: group, reason: "the snapshot: expected \(error.expected)")
-        }
+        digest = try machine.restore(snapshot, of: group).digest
         last = LogPoint(index: snapshot.metadata.index, term: snapshot.metadata.term)
         configuration = snapshot.metadata.confState
     }

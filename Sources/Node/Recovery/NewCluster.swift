@@ -11,7 +11,7 @@ struct NewCluster {
         /// The first index and term of the new cluster. Above all that the state was made of.
         var position: LogPoint
         var digest: UInt64
-        var machine: [UInt8]
+        var machine: any ReplicatedMachine
     }
 
     var identity: NodeIdentity
@@ -36,44 +36,43 @@ struct NewCluster {
         return (identity, membership)
     }
 
-    /// Writes the groups' logs and snapshots, durably, into what is empty.
-    func write(
-        to data: DataDirectory.NextData, disk: any Disk, work: any Work, limits: LogLimits
-    ) async throws(NodeError) {
-        do throws(StorageError) {
-            let (log, _) = try DurableLog.open(directory: data.logPath, disk: disk, work: work, limits: limits)
-            do throws(StorageError) {
-                let snapshots = try SnapshotStore(
-                    directory: data.snapshotsPath, disk: disk, work: work, limits: limits)
-                for group in groups { try await write(group, log, snapshots) }
-            } catch {
-                await log.closeInOrder()
-                throw error
-            }
-            await log.closeInOrder()
-        } catch {
-            throw .storage(error)
+    /// Writes the groups' state stores and their log durably. A store that exists keeps the ended runs that no machine has.
+    func write(to data: DataDirectory.NextData, disk: any Disk, work: any Work, limits: Limits) async throws(NodeError)
+    {
+        let (log, _) = try onStorage { () throws(StorageError) in
+            try DurableLog.open(directory: data.logPath, disk: disk, work: work, limits: limits.log)
         }
-    }
-
-    private func write(_ group: Group, _ log: DurableLog, _ snapshots: SnapshotStore) async throws(StorageError) {
-        let metadata = SnapshotMetadata(
-            index: group.position.index, term: group.position.term, confState: ConfState(voters: [identity.nodeID]))
-        let snapshot = Snapshot(
-            metadata: metadata, data: GroupSnapshot(digest: group.digest, machine: group.machine).encoded())
-        try await withCheckedContinuation { continuation in
-            snapshots.save(group.id, snapshot) { continuation.resume(returning: $0) }
-        }.get()
-        let hardState = HardState(term: metadata.term, vote: .none, commit: metadata.index)
-        try await withCheckedContinuation { continuation in
-            log.append([.snapshot(group.id, metadata), .hardState(group.id, hardState)]) {
-                continuation.resume(returning: $0)
+        do throws(NodeError) {
+            for group in groups {
+                let metadata = SnapshotMetadata(
+                    index: group.position.index, term: group.position.term,
+                    confState: ConfState(voters: [identity.nodeID]))
+                try onStorage { () throws(StorageError) in
+                    let store = try StateStore(
+                        group.id, directory: data.statePath, disk: disk, work: work, limits: limits.state)
+                    defer { store.close() }
+                    try store.begin(with: group.machine.firstBatch(StateHead(metadata: metadata, digest: group.digest)))
+                }
+                try await log.restart(
+                    group.id, after: metadata, HardState(term: metadata.term, vote: .none, commit: metadata.index))
             }
-        }.get()
+        } catch {
+            await log.closeInOrder()
+            throw error
+        }
+        await log.closeInOrder()
     }
 }
 
 extension DurableLog {
+    /// Records durably that the group's log continues after a stored state.
+    func restart(_ group: GroupID, after metadata: SnapshotMetadata, _ hardState: HardState) async throws(NodeError) {
+        let result = await withCheckedContinuation { continuation in
+            append([.snapshot(group, metadata), .hardState(group, hardState)]) { continuation.resume(returning: $0) }
+        }
+        try onStorage(result.get)
+    }
+
     func closeInOrder() async {
         await withCheckedContinuation { continuation in close { continuation.resume() } }
     }

@@ -93,16 +93,16 @@ public final class ClusterRecovery {
                     position: LogPoint(
                         index: group.last.index + 1, term: max(group.last.term, group.hardState.term) + 1),
                     digest: group.digest,
-                    machine: group.group == .membership ? state.encoded() : group.machine.snapshot())
+                    machine: group.group == .membership ? MembershipMachine(state) : group.machine)
             })
         let next = try onStorage { () throws(StorageError) in try dataDirectory.prepareNextData() }
-        try await cluster.write(to: next, disk: disk, work: work, limits: limits.log)
         for group in recovered { try carryForgottenRuns(of: group, to: next, disk: disk) }
+        try await cluster.write(to: next, disk: disk, work: work, limits: limits)
         try onStorage { () throws(StorageError) in try dataDirectory.use(next, as: new) }
         return new
     }
 
-    /// They are in no machine, and so in none of the snapshots that the new cluster goes on from.
+    /// They are in no machine, only in the state store.
     private func carryForgottenRuns(
         of group: AppliedLog, to next: DataDirectory.NextData, disk: any Disk
     ) throws(NodeError) {
@@ -134,7 +134,7 @@ public final class ClusterRecovery {
         for group in identity.groups.sorted() {
             let (snapshot, stored) = try onStorage { () throws(StorageError) in
                 (
-                    try SnapshotStore.newest(of: group, in: dataDirectory.snapshotsPath, disk: disk),
+                    try SnapshotFile.newest(of: group, in: dataDirectory.snapshotsPath, disk: disk),
                     try StateStore.read(group, directory: dataDirectory.statePath, disk: disk, limits: limits.state)
                 )
             }

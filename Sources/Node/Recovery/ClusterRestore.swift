@@ -46,21 +46,23 @@ public enum ClusterRestore {
         let cluster = NewCluster(
             identity: new,
             groups: [
-                .init(id: .membership, position: LogPoint(index: 1, term: 1), digest: 0, machine: members.encoded()),
+                .init(
+                    id: .membership, position: LogPoint(index: 1, term: 1), digest: 0,
+                    machine: MembershipMachine(members)),
                 .init(
                     id: group, position: LogPoint(index: head.index + 1, term: head.term + 1),
-                    digest: state.head.digest, machine: machine.snapshot()),
+                    digest: state.head.digest, machine: machine),
             ])
         // Of nobody until all is there: a crash in between leads here again.
         var nobody = new
         nobody.groups = []
         try onStorage { () throws(StorageError) in try directory.saveIdentity(nobody) }
         let next = try onStorage { () throws(StorageError) in try directory.prepareNextData() }
-        try await cluster.write(to: next, disk: disk, work: work, limits: limits.log)
-        // Ended runs that the machine has forgotten are in no snapshot.
+        // Ended runs that the machine has forgotten are only in the backup.
         try onStorage { () throws(StorageError) in
             try BackupFile.makeStore(of: copy, group: group, in: next.statePath, disk: disk)
         }
+        try await cluster.write(to: next, disk: disk, work: work, limits: limits)
         try onStorage { () throws(StorageError) in try directory.use(next, as: new) }
         return Outcome(
             identity: new, info: info, runCount: state.runs.count + state.executions.count,

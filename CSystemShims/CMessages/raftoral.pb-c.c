@@ -1177,141 +1177,6 @@ void   raftoral__group_settings__free_unpacked
   assert(message->base.descriptor == &raftoral__group_settings__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-void   raftoral__variable_put__init
-                     (Raftoral__VariablePut         *message)
-{
-  static const Raftoral__VariablePut init_value = RAFTORAL__VARIABLE_PUT__INIT;
-  *message = init_value;
-}
-size_t raftoral__variable_put__get_packed_size
-                     (const Raftoral__VariablePut *message)
-{
-  assert(message->base.descriptor == &raftoral__variable_put__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__variable_put__pack
-                     (const Raftoral__VariablePut *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__variable_put__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__variable_put__pack_to_buffer
-                     (const Raftoral__VariablePut *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__variable_put__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
-Raftoral__VariablePut *
-       raftoral__variable_put__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data)
-{
-  return (Raftoral__VariablePut *)
-     protobuf_c_message_unpack (&raftoral__variable_put__descriptor,
-                                allocator, len, data);
-}
-void   raftoral__variable_put__free_unpacked
-                     (Raftoral__VariablePut *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__variable_put__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
-void   raftoral__variable_compare_and_swap__init
-                     (Raftoral__VariableCompareAndSwap         *message)
-{
-  static const Raftoral__VariableCompareAndSwap init_value = RAFTORAL__VARIABLE_COMPARE_AND_SWAP__INIT;
-  *message = init_value;
-}
-size_t raftoral__variable_compare_and_swap__get_packed_size
-                     (const Raftoral__VariableCompareAndSwap *message)
-{
-  assert(message->base.descriptor == &raftoral__variable_compare_and_swap__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__variable_compare_and_swap__pack
-                     (const Raftoral__VariableCompareAndSwap *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__variable_compare_and_swap__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__variable_compare_and_swap__pack_to_buffer
-                     (const Raftoral__VariableCompareAndSwap *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__variable_compare_and_swap__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
-Raftoral__VariableCompareAndSwap *
-       raftoral__variable_compare_and_swap__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data)
-{
-  return (Raftoral__VariableCompareAndSwap *)
-     protobuf_c_message_unpack (&raftoral__variable_compare_and_swap__descriptor,
-                                allocator, len, data);
-}
-void   raftoral__variable_compare_and_swap__free_unpacked
-                     (Raftoral__VariableCompareAndSwap *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__variable_compare_and_swap__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
-void   raftoral__variable_delete__init
-                     (Raftoral__VariableDelete         *message)
-{
-  static const Raftoral__VariableDelete init_value = RAFTORAL__VARIABLE_DELETE__INIT;
-  *message = init_value;
-}
-size_t raftoral__variable_delete__get_packed_size
-                     (const Raftoral__VariableDelete *message)
-{
-  assert(message->base.descriptor == &raftoral__variable_delete__descriptor);
-  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
-}
-size_t raftoral__variable_delete__pack
-                     (const Raftoral__VariableDelete *message,
-                      uint8_t       *out)
-{
-  assert(message->base.descriptor == &raftoral__variable_delete__descriptor);
-  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
-}
-size_t raftoral__variable_delete__pack_to_buffer
-                     (const Raftoral__VariableDelete *message,
-                      ProtobufCBuffer *buffer)
-{
-  assert(message->base.descriptor == &raftoral__variable_delete__descriptor);
-  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
-}
-Raftoral__VariableDelete *
-       raftoral__variable_delete__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data)
-{
-  return (Raftoral__VariableDelete *)
-     protobuf_c_message_unpack (&raftoral__variable_delete__descriptor,
-                                allocator, len, data);
-}
-void   raftoral__variable_delete__free_unpacked
-                     (Raftoral__VariableDelete *message,
-                      ProtobufCAllocator *allocator)
-{
-  if(!message)
-    return;
-  assert(message->base.descriptor == &raftoral__variable_delete__descriptor);
-  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
-}
 void   raftoral__payload__init
                      (Raftoral__Payload         *message)
 {
@@ -4508,7 +4373,7 @@ static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descript
     PROTOBUF_C_TYPE_MESSAGE,
     offsetof(Raftoral__WorkflowCommand, command_case),
     offsetof(Raftoral__WorkflowCommand, variable_put),
-    &raftoral__variable_put__descriptor,
+    &raftoral__put_request__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -4520,7 +4385,7 @@ static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descript
     PROTOBUF_C_TYPE_MESSAGE,
     offsetof(Raftoral__WorkflowCommand, command_case),
     offsetof(Raftoral__WorkflowCommand, variable_compare_and_swap),
-    &raftoral__variable_compare_and_swap__descriptor,
+    &raftoral__compare_and_swap_request__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -4532,7 +4397,7 @@ static const ProtobufCFieldDescriptor raftoral__workflow_command__field_descript
     PROTOBUF_C_TYPE_MESSAGE,
     offsetof(Raftoral__WorkflowCommand, command_case),
     offsetof(Raftoral__WorkflowCommand, variable_delete),
-    &raftoral__variable_delete__descriptor,
+    &raftoral__delete_request__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -5778,198 +5643,6 @@ const ProtobufCMessageDescriptor raftoral__group_settings__descriptor =
   raftoral__group_settings__field_indices_by_name,
   1,  raftoral__group_settings__number_ranges,
   (ProtobufCMessageInit) raftoral__group_settings__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
-static const ProtobufCFieldDescriptor raftoral__variable_put__field_descriptors[3] =
-{
-  {
-    "key",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariablePut, key),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "value",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariablePut, value),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "request_id",
-    3,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariablePut, request_id),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-};
-static const unsigned raftoral__variable_put__field_indices_by_name[] = {
-  0,   /* field[0] = key */
-  2,   /* field[2] = request_id */
-  1,   /* field[1] = value */
-};
-static const ProtobufCIntRange raftoral__variable_put__number_ranges[1 + 1] =
-{
-  { 1, 0 },
-  { 0, 3 }
-};
-const ProtobufCMessageDescriptor raftoral__variable_put__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.VariablePut",
-  "VariablePut",
-  "Raftoral__VariablePut",
-  "raftoral",
-  sizeof(Raftoral__VariablePut),
-  3,
-  raftoral__variable_put__field_descriptors,
-  raftoral__variable_put__field_indices_by_name,
-  1,  raftoral__variable_put__number_ranges,
-  (ProtobufCMessageInit) raftoral__variable_put__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
-static const ProtobufCFieldDescriptor raftoral__variable_compare_and_swap__field_descriptors[4] =
-{
-  {
-    "key",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableCompareAndSwap, key),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "expected_revision",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_UINT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableCompareAndSwap, expected_revision),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "value",
-    3,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableCompareAndSwap, value),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "request_id",
-    4,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableCompareAndSwap, request_id),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-};
-static const unsigned raftoral__variable_compare_and_swap__field_indices_by_name[] = {
-  1,   /* field[1] = expected_revision */
-  0,   /* field[0] = key */
-  3,   /* field[3] = request_id */
-  2,   /* field[2] = value */
-};
-static const ProtobufCIntRange raftoral__variable_compare_and_swap__number_ranges[1 + 1] =
-{
-  { 1, 0 },
-  { 0, 4 }
-};
-const ProtobufCMessageDescriptor raftoral__variable_compare_and_swap__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.VariableCompareAndSwap",
-  "VariableCompareAndSwap",
-  "Raftoral__VariableCompareAndSwap",
-  "raftoral",
-  sizeof(Raftoral__VariableCompareAndSwap),
-  4,
-  raftoral__variable_compare_and_swap__field_descriptors,
-  raftoral__variable_compare_and_swap__field_indices_by_name,
-  1,  raftoral__variable_compare_and_swap__number_ranges,
-  (ProtobufCMessageInit) raftoral__variable_compare_and_swap__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
-static const ProtobufCFieldDescriptor raftoral__variable_delete__field_descriptors[2] =
-{
-  {
-    "key",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableDelete, key),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "request_id",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__VariableDelete, request_id),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-};
-static const unsigned raftoral__variable_delete__field_indices_by_name[] = {
-  0,   /* field[0] = key */
-  1,   /* field[1] = request_id */
-};
-static const ProtobufCIntRange raftoral__variable_delete__number_ranges[1 + 1] =
-{
-  { 1, 0 },
-  { 0, 2 }
-};
-const ProtobufCMessageDescriptor raftoral__variable_delete__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "raftoral.VariableDelete",
-  "VariableDelete",
-  "Raftoral__VariableDelete",
-  "raftoral",
-  sizeof(Raftoral__VariableDelete),
-  2,
-  raftoral__variable_delete__field_descriptors,
-  raftoral__variable_delete__field_indices_by_name,
-  1,  raftoral__variable_delete__number_ranges,
-  (ProtobufCMessageInit) raftoral__variable_delete__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__payload__field_descriptors[2] =

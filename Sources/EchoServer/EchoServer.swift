@@ -4,6 +4,7 @@ import RaftoralMessages
 import RaftoralReactor
 import RaftoralTelemetry
 import RaftoralTransport
+import RaftoralWorkflow
 
 /// A gRPC server that echoes raw bytes: what benchmarks and tests with foreign clients run against.
 ///

@@ -11,9 +11,9 @@ public enum Command: Equatable, Sendable {
     case ownerChange(Command.OwnerChange)
     case timerStart(Command.TimerStart)
     case timerFire(Command.TimerFire)
-    case variablePut(Command.VariablePut)
-    case variableCompareAndSwap(Command.VariableCompareAndSwap)
-    case variableDelete(Command.VariableDelete)
+    case variablePut(PutRequest)
+    case variableCompareAndSwap(CompareAndSwapRequest)
+    case variableDelete(DeleteRequest)
     case stall(Command.Stall)
     /// From protocol level 3 on.
     case settings(Command.Settings)
@@ -262,45 +262,42 @@ extension Command {
     }
 }
 
-extension Command {
-    public struct VariablePut: Equatable, Sendable {
-        public var key: String
-        public var value: [UInt8]
-        public var requestID: String
+/// Sets a variable.
+public struct PutRequest: Equatable, Sendable {
+    public var key: String
+    public var value: [UInt8]
+    public var requestID: String
 
-        public init(key: String = "", value: [UInt8] = [], requestID: String = "") {
-            self.key = key
-            self.value = value
-            self.requestID = requestID
-        }
+    public init(key: String = "", value: [UInt8] = [], requestID: String = "") {
+        self.key = key
+        self.value = value
+        self.requestID = requestID
     }
 }
 
-extension Command {
-    public struct VariableCompareAndSwap: Equatable, Sendable {
-        public var key: String
-        /// 0: only if absent.
-        public var expectedRevision: UInt64
-        public var value: [UInt8]
-        public var requestID: String
+/// Sets a variable if it has the expected revision.
+public struct CompareAndSwapRequest: Equatable, Sendable {
+    public var key: String
+    /// 0: only if absent.
+    public var expectedRevision: UInt64
+    public var value: [UInt8]
+    public var requestID: String
 
-        public init(key: String = "", expectedRevision: UInt64 = 0, value: [UInt8] = [], requestID: String = "") {
-            self.key = key
-            self.expectedRevision = expectedRevision
-            self.value = value
-            self.requestID = requestID
-        }
+    public init(key: String = "", expectedRevision: UInt64 = 0, value: [UInt8] = [], requestID: String = "") {
+        self.key = key
+        self.expectedRevision = expectedRevision
+        self.value = value
+        self.requestID = requestID
     }
 }
 
-extension Command {
-    public struct VariableDelete: Equatable, Sendable {
-        public var key: String
-        public var requestID: String
+/// Removes a variable.
+public struct DeleteRequest: Equatable, Sendable {
+    public var key: String
+    public var requestID: String
 
-        public init(key: String = "", requestID: String = "") {
-            self.key = key
-            self.requestID = requestID
-        }
+    public init(key: String = "", requestID: String = "") {
+        self.key = key
+        self.requestID = requestID
     }
 }

@@ -104,15 +104,15 @@ final class MessagesGoldenTests: XCTestCase {
                 Command.TimerStart(run: run, epoch: 1, position: 5, key: "sleep", durationMilliseconds: .max)),
             "2a1e1206312d34373131180120052a05736c65657030ffffffffffffffffff01")
         try expect(
-            Command.variablePut(Command.VariablePut(key: "k", value: [0, 0x76], requestID: "q")),
+            Command.variablePut(PutRequest(key: "k", value: [0, 0x76], requestID: "q")),
             "3a0a0a016b120200761a0171")
         try expect(
             Command.variableCompareAndSwap(
-                Command.VariableCompareAndSwap(
+                CompareAndSwapRequest(
                     key: "k", expectedRevision: 1 << 63, value: [0x76], requestID: "q")),
             "42140a016b10808080808080808080011a0176220171")
         try expect(
-            Command.variableDelete(Command.VariableDelete(key: "k", requestID: "q")),
+            Command.variableDelete(DeleteRequest(key: "k", requestID: "q")),
             "4a060a016b120171")
         try expect(
             Command.stall(Command.Stall(run: run, epoch: 3, reason: "step a, not b")),

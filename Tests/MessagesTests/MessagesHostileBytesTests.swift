@@ -241,7 +241,7 @@ final class MessagesHostileBytesTests: XCTestCase {
     func test_theLastOfSeveralAlternativesWins() throws {
         // variable_delete { key: "a" }, then variable_put { key: "b" }
         let command = try Command(decoding: [0x4A, 3, 0x0A, 1, 0x61, 0x3A, 3, 0x0A, 1, 0x62])
-        XCTAssertEqual(command, .variablePut(Command.VariablePut(key: "b", value: [])))
+        XCTAssertEqual(command, .variablePut(PutRequest(key: "b", value: [])))
     }
 
     func test_aMissingPartIsNamed() {

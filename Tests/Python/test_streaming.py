@@ -114,6 +114,6 @@ def test_send_message_answers_with_words(node):
 
 
 def test_send_message_takes_a_command(node):
-    command = pb.WorkflowCommand(variable_put=pb.VariablePut(key="by-message", value=b"1"))
+    command = pb.WorkflowCommand(variable_put=pb.PutRequest(key="by-message", value=b"1"))
     assert node.raft.SendMessage(pb.RaftMessage(command=command), timeout=60).success
     assert node.variables.Get(pb.GetRequest(key="by-message"), timeout=60).value == b"1"

@@ -5,6 +5,7 @@ import XCTest
 
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
+@testable import RaftoralWorkflow
 
 /// A node joins a cluster of one whose state takes long to copy, while somebody writes all the time.
 final class JoinUnderLoadTests: XCTestCase {

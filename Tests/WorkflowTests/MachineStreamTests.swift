@@ -88,12 +88,12 @@ private struct CommandStream {
         let value = [UInt8](repeating: UInt8(draw(256)), count: Int(draw(40)))
         let requestID = draw(3) == 0 ? "r\(draw(10))" : ""
         switch draw(4) {
-        case 0: return .variableDelete(Command.VariableDelete(key: key, requestID: requestID))
+        case 0: return .variableDelete(DeleteRequest(key: key, requestID: requestID))
         case 1:
             return .variableCompareAndSwap(
-                Command.VariableCompareAndSwap(
+                CompareAndSwapRequest(
                     key: key, expectedRevision: draw(3) == 0 ? 0 : draw(60), value: value, requestID: requestID))
-        default: return .variablePut(Command.VariablePut(key: key, value: value, requestID: requestID))
+        default: return .variablePut(PutRequest(key: key, value: value, requestID: requestID))
         }
     }
 

@@ -77,18 +77,18 @@ final class Bench {
     }
 
     func put(_ key: String, _ value: String, requestID: String = "") -> CommandResult {
-        apply(.variablePut(Command.VariablePut(key: key, value: Array(value.utf8), requestID: requestID)))
+        apply(.variablePut(PutRequest(key: key, value: Array(value.utf8), requestID: requestID)))
     }
 
     func swap(_ key: String, _ expected: UInt64, _ value: String, requestID: String = "") -> CommandResult {
         apply(
             .variableCompareAndSwap(
-                Command.VariableCompareAndSwap(
+                CompareAndSwapRequest(
                     key: key, expectedRevision: expected, value: Array(value.utf8), requestID: requestID)))
     }
 
     func delete(_ key: String, requestID: String = "") -> CommandResult {
-        apply(.variableDelete(Command.VariableDelete(key: key, requestID: requestID)))
+        apply(.variableDelete(DeleteRequest(key: key, requestID: requestID)))
     }
 
     func get(_ run: RunID) throws -> WorkflowRun { try XCTUnwrap(machine.run(run)) }
@@ -115,7 +115,7 @@ final class MachineTests: XCTestCase {
             let bench = Bench(limits: limits)
             func apply(_ sequence: UInt64) -> CommandResult {
                 let origin = ProposalID(node: 1, incarnation: 1, sequence: sequence)
-                return bench.apply(.variablePut(Command.VariablePut(key: "a", value: [])), origin: origin)
+                return bench.apply(.variablePut(PutRequest(key: "a", value: [])), origin: origin)
             }
             for sequence in 1..<lost { _ = apply(sequence) }
             for distance in 1..<bench.machine.recognisedSequenceCount { _ = apply(lost + distance) }
@@ -499,7 +499,7 @@ final class MachineTests: XCTestCase {
     func test_anOriginIsAppliedOnce() throws {
         func put(_ sequence: UInt64, node: NodeID = 1, incarnation: Incarnation = 1) -> CommandResult {
             let origin = ProposalID(node: node, incarnation: incarnation, sequence: sequence)
-            return bench.apply(.variablePut(Command.VariablePut(key: "a", value: [])), origin: origin)
+            return bench.apply(.variablePut(PutRequest(key: "a", value: [])), origin: origin)
         }
         XCTAssertEqual(put(1), .variable(revision: 1))
         XCTAssertEqual(put(3), .variable(revision: 2))

@@ -374,13 +374,13 @@ final class RuntimeTests: XCTestCase {
         var limits = WorkflowLimits()
         limits.stateByteCountMax = 1600
         let cluster = TestCluster(limits: limits, registry: registry)
-        let put = Command.VariablePut(key: "v", value: [UInt8](repeating: 0, count: 600))
+        let put = PutRequest(key: "v", value: [UInt8](repeating: 0, count: 600))
         XCTAssertEqual(cluster.apply(.variablePut(put)), .variable(revision: 1))
         let run = try cluster.startRun("text")
         cluster.run(until: .seconds(10))
         XCTAssertEqual(try cluster.run(run).records.count, 0)
         XCTAssertLessThan(cluster.log.count, 25, "it asks less and less often")
-        XCTAssertEqual(cluster.apply(.variableDelete(Command.VariableDelete(key: "v"))), .deleted(existed: true))
+        XCTAssertEqual(cluster.apply(.variableDelete(DeleteRequest(key: "v"))), .deleted(existed: true))
         cluster.run()
         XCTAssertEqual(try cluster.outcome(run), "completed 900")
     }

@@ -37,7 +37,7 @@ def main(arguments: list[str]) -> int:
             name = file.name.removesuffix(".proto").replace("/", "_")
             write(f"messages/{name}.pb.swift", file.name, schema.imports, writer.messages(file))
         write(f"messages/{schema.list_name}.pb.swift", "proto/", schema.imports, writer.all_messages(files))
-        write(f"services/{schema.services_name}.pb.swift", "proto/", [schema.module, "RaftoralTransport"], writer.services(files))
+        write(f"services/{schema.services_name}.pb.swift", "proto/", [*schema.modules, "RaftoralTransport"], writer.services(files))
         write("core/Commands.pb.swift", "proto/", ["RaftoralBase"], writer.core(files))
     except SchemaError as error:
         print(f"{table}: {error}", file=sys.stderr)

@@ -36,9 +36,9 @@ class Schema:
         self.imports: list[str] = content.pop("imports")
         # Of the enum that lists all messages.
         self.list_name: str = content.pop("list")
-        # Of the file with the services, and the module that has their messages.
+        # Of the file with the services, and the modules that have their messages.
         self.services_name: str = content.pop("services", "Services")
-        self.module: str = content.pop("module", "RaftoralMessages")
+        self.modules: list[str] = content.pop("modules", [])
         self.sections = {name: Section(**section) for name, section in content.items()}
         self.messages = {message.full_name: message for file in files for message in file.messages}
         self.enums = {enum.full_name: enum for file in files for enum in file.enums}
@@ -48,7 +48,8 @@ class Schema:
         for message in self.messages.values():
             if self.is_command(message):
                 for item in message.fields:
-                    self.swift[item.type_name] = f"{self.swift[message.full_name]}.{upper_camel(item.name)}"
+                    if not item.type_name.endswith("Request"):
+                        self.swift[item.type_name] = f"{self.swift[message.full_name]}.{upper_camel(item.name)}"
         self.refuse_equal_names()
         for message in self.messages.values():
             self.refuse_cycles(message, [])

@@ -41,9 +41,6 @@ typedef struct Raftoral__SignalWait Raftoral__SignalWait;
 typedef struct Raftoral__Delegation Raftoral__Delegation;
 typedef struct Raftoral__RunStall Raftoral__RunStall;
 typedef struct Raftoral__GroupSettings Raftoral__GroupSettings;
-typedef struct Raftoral__VariablePut Raftoral__VariablePut;
-typedef struct Raftoral__VariableCompareAndSwap Raftoral__VariableCompareAndSwap;
-typedef struct Raftoral__VariableDelete Raftoral__VariableDelete;
 typedef struct Raftoral__Payload Raftoral__Payload;
 typedef struct Raftoral__StartWorkflowRequest Raftoral__StartWorkflowRequest;
 typedef struct Raftoral__StartWorkflowResponse Raftoral__StartWorkflowResponse;
@@ -468,9 +465,9 @@ struct  Raftoral__WorkflowCommand
     Raftoral__OwnerChange *owner_change;
     Raftoral__TimerStart *timer_start;
     Raftoral__TimerFire *timer_fire;
-    Raftoral__VariablePut *variable_put;
-    Raftoral__VariableCompareAndSwap *variable_compare_and_swap;
-    Raftoral__VariableDelete *variable_delete;
+    Raftoral__PutRequest *variable_put;
+    Raftoral__CompareAndSwapRequest *variable_compare_and_swap;
+    Raftoral__DeleteRequest *variable_delete;
     Raftoral__RunStall *stall;
     /*
      * from protocol level 3 on
@@ -735,45 +732,6 @@ struct  Raftoral__GroupSettings
 #define RAFTORAL__GROUP_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__group_settings__descriptor) \
     , {0,NULL} }
-
-
-struct  Raftoral__VariablePut
-{
-  ProtobufCMessage base;
-  char *key;
-  ProtobufCBinaryData value;
-  char *request_id;
-};
-#define RAFTORAL__VARIABLE_PUT__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__variable_put__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string }
-
-
-struct  Raftoral__VariableCompareAndSwap
-{
-  ProtobufCMessage base;
-  char *key;
-  /*
-   * 0: only if absent.
-   */
-  uint64_t expected_revision;
-  ProtobufCBinaryData value;
-  char *request_id;
-};
-#define RAFTORAL__VARIABLE_COMPARE_AND_SWAP__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__variable_compare_and_swap__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string }
-
-
-struct  Raftoral__VariableDelete
-{
-  ProtobufCMessage base;
-  char *key;
-  char *request_id;
-};
-#define RAFTORAL__VARIABLE_DELETE__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&raftoral__variable_delete__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -2174,63 +2132,6 @@ Raftoral__GroupSettings *
 void   raftoral__group_settings__free_unpacked
                      (Raftoral__GroupSettings *message,
                       ProtobufCAllocator *allocator);
-/* Raftoral__VariablePut methods */
-void   raftoral__variable_put__init
-                     (Raftoral__VariablePut         *message);
-size_t raftoral__variable_put__get_packed_size
-                     (const Raftoral__VariablePut   *message);
-size_t raftoral__variable_put__pack
-                     (const Raftoral__VariablePut   *message,
-                      uint8_t             *out);
-size_t raftoral__variable_put__pack_to_buffer
-                     (const Raftoral__VariablePut   *message,
-                      ProtobufCBuffer     *buffer);
-Raftoral__VariablePut *
-       raftoral__variable_put__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data);
-void   raftoral__variable_put__free_unpacked
-                     (Raftoral__VariablePut *message,
-                      ProtobufCAllocator *allocator);
-/* Raftoral__VariableCompareAndSwap methods */
-void   raftoral__variable_compare_and_swap__init
-                     (Raftoral__VariableCompareAndSwap         *message);
-size_t raftoral__variable_compare_and_swap__get_packed_size
-                     (const Raftoral__VariableCompareAndSwap   *message);
-size_t raftoral__variable_compare_and_swap__pack
-                     (const Raftoral__VariableCompareAndSwap   *message,
-                      uint8_t             *out);
-size_t raftoral__variable_compare_and_swap__pack_to_buffer
-                     (const Raftoral__VariableCompareAndSwap   *message,
-                      ProtobufCBuffer     *buffer);
-Raftoral__VariableCompareAndSwap *
-       raftoral__variable_compare_and_swap__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data);
-void   raftoral__variable_compare_and_swap__free_unpacked
-                     (Raftoral__VariableCompareAndSwap *message,
-                      ProtobufCAllocator *allocator);
-/* Raftoral__VariableDelete methods */
-void   raftoral__variable_delete__init
-                     (Raftoral__VariableDelete         *message);
-size_t raftoral__variable_delete__get_packed_size
-                     (const Raftoral__VariableDelete   *message);
-size_t raftoral__variable_delete__pack
-                     (const Raftoral__VariableDelete   *message,
-                      uint8_t             *out);
-size_t raftoral__variable_delete__pack_to_buffer
-                     (const Raftoral__VariableDelete   *message,
-                      ProtobufCBuffer     *buffer);
-Raftoral__VariableDelete *
-       raftoral__variable_delete__unpack
-                     (ProtobufCAllocator  *allocator,
-                      size_t               len,
-                      const uint8_t       *data);
-void   raftoral__variable_delete__free_unpacked
-                     (Raftoral__VariableDelete *message,
-                      ProtobufCAllocator *allocator);
 /* Raftoral__Payload methods */
 void   raftoral__payload__init
                      (Raftoral__Payload         *message);
@@ -3223,15 +3124,6 @@ typedef void (*Raftoral__RunStall_Closure)
 typedef void (*Raftoral__GroupSettings_Closure)
                  (const Raftoral__GroupSettings *message,
                   void *closure_data);
-typedef void (*Raftoral__VariablePut_Closure)
-                 (const Raftoral__VariablePut *message,
-                  void *closure_data);
-typedef void (*Raftoral__VariableCompareAndSwap_Closure)
-                 (const Raftoral__VariableCompareAndSwap *message,
-                  void *closure_data);
-typedef void (*Raftoral__VariableDelete_Closure)
-                 (const Raftoral__VariableDelete *message,
-                  void *closure_data);
 typedef void (*Raftoral__Payload_Closure)
                  (const Raftoral__Payload *message,
                   void *closure_data);
@@ -3713,9 +3605,6 @@ extern const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delegation__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_stall__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__group_settings__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__variable_put__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__variable_compare_and_swap__descriptor;
-extern const ProtobufCMessageDescriptor raftoral__variable_delete__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__payload__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_workflow_response__descriptor;

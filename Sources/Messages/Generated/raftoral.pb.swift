@@ -926,60 +926,6 @@ extension Command.Settings: ProtobufMapped {
     }
 }
 
-extension Command.VariablePut: ProtobufMapped {
-    public typealias Raw = Raftoral__VariablePut
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__variable_put__init(raw) }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            key: try FieldReader.text(raw.pointee.key, "raftoral.VariablePut.key"),
-            value: FieldReader.bytes(raw.pointee.value),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.VariablePut.request_id"))
-    }
-
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.value = writer.bytes(self.value)
-        raw.pointee.request_id = writer.text(self.requestID)
-    }
-}
-
-extension Command.VariableCompareAndSwap: ProtobufMapped {
-    public typealias Raw = Raftoral__VariableCompareAndSwap
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__variable_compare_and_swap__init(raw) }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            key: try FieldReader.text(raw.pointee.key, "raftoral.VariableCompareAndSwap.key"),
-            expectedRevision: raw.pointee.expected_revision,
-            value: FieldReader.bytes(raw.pointee.value),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.VariableCompareAndSwap.request_id"))
-    }
-
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.expected_revision = self.expectedRevision
-        raw.pointee.value = writer.bytes(self.value)
-        raw.pointee.request_id = writer.text(self.requestID)
-    }
-}
-
-extension Command.VariableDelete: ProtobufMapped {
-    public typealias Raw = Raftoral__VariableDelete
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__variable_delete__init(raw) }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            key: try FieldReader.text(raw.pointee.key, "raftoral.VariableDelete.key"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.VariableDelete.request_id"))
-    }
-
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.request_id = writer.text(self.requestID)
-    }
-}
-
 extension Payload: ProtobufMapped {
     public typealias Raw = Raftoral__Payload
     public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__payload__init(raw) }
@@ -1896,19 +1842,6 @@ extension UpdateWorkflowResponse: ProtobufMessage {
     }
 }
 
-/// Sets a variable.
-public struct PutRequest: WireMessage {
-    public var key: String
-    public var value: [UInt8]
-    public var requestID: String
-
-    public init(key: String = "", value: [UInt8] = [], requestID: String = "") {
-        self.key = key
-        self.value = value
-        self.requestID = requestID
-    }
-}
-
 extension PutRequest: ProtobufMessage {
     public typealias Raw = Raftoral__PutRequest
     public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__put_request__init(raw) }
@@ -2045,22 +1978,6 @@ extension GetResponse: ProtobufMessage {
     }
 }
 
-/// Sets a variable if it has the expected revision.
-public struct CompareAndSwapRequest: WireMessage {
-    public var key: String
-    /// 0: only if absent.
-    public var expectedRevision: UInt64
-    public var value: [UInt8]
-    public var requestID: String
-
-    public init(key: String = "", expectedRevision: UInt64 = 0, value: [UInt8] = [], requestID: String = "") {
-        self.key = key
-        self.expectedRevision = expectedRevision
-        self.value = value
-        self.requestID = requestID
-    }
-}
-
 extension CompareAndSwapRequest: ProtobufMessage {
     public typealias Raw = Raftoral__CompareAndSwapRequest
     public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__compare_and_swap_request__init(raw) }
@@ -2124,17 +2041,6 @@ extension CompareAndSwapResponse: ProtobufMessage {
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.swapped = self.swapped ? 1 : 0
         raw.pointee.revision = self.revision
-    }
-}
-
-/// Removes a variable.
-public struct DeleteRequest: WireMessage {
-    public var key: String
-    public var requestID: String
-
-    public init(key: String = "", requestID: String = "") {
-        self.key = key
-        self.requestID = requestID
     }
 }
 

@@ -2,6 +2,7 @@
 // swift-format-ignore-file
 
 import RaftoralMessages
+import RaftoralWorkflow
 import RaftoralTransport
 
 /// What answers the calls of `raftoral.RaftService`.

@@ -10,8 +10,7 @@ struct VariableService: VariableServiceHandler {
     let group: RaftGroup
 
     func put(_ call: any ServiceCall, _ request: PutRequest) {
-        let put = Command.VariablePut(key: request.key, value: request.value, requestID: request.requestID)
-        node.execute(.variablePut(put), in: group, for: call) { result in
+        node.execute(.variablePut(request), in: group, for: call) { result in
             guard case .variable(let revision) = result else { return nil }
             return PutResponse(revision: revision).encoded()
         }
@@ -28,18 +27,14 @@ struct VariableService: VariableServiceHandler {
     }
 
     func compareAndSwap(_ call: any ServiceCall, _ request: CompareAndSwapRequest) {
-        let swap = Command.VariableCompareAndSwap(
-            key: request.key, expectedRevision: request.expectedRevision, value: request.value,
-            requestID: request.requestID)
-        node.execute(.variableCompareAndSwap(swap), in: group, for: call) { result in
+        node.execute(.variableCompareAndSwap(request), in: group, for: call) { result in
             guard case .swapped(let swapped, let revision) = result else { return nil }
             return CompareAndSwapResponse(swapped: swapped, revision: revision).encoded()
         }
     }
 
     func delete(_ call: any ServiceCall, _ request: DeleteRequest) {
-        let delete = Command.VariableDelete(key: request.key, requestID: request.requestID)
-        node.execute(.variableDelete(delete), in: group, for: call) { result in
+        node.execute(.variableDelete(request), in: group, for: call) { result in
             guard case .deleted(let existed) = result else { return nil }
             return DeleteResponse(existed: existed).encoded()
         }

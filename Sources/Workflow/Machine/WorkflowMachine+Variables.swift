@@ -14,14 +14,14 @@ public struct Variable: Equatable, Sendable {
 }
 
 extension WorkflowMachine {
-    func apply(_ put: Command.VariablePut) throws(CommandRejection) -> CommandResult {
+    func apply(_ put: PutRequest) throws(CommandRejection) -> CommandResult {
         try answering(.put, put.requestID) { () throws(CommandRejection) in
             try set(put.key, put.value)
             return .variable(revision: revision)
         }
     }
 
-    func apply(_ swap: Command.VariableCompareAndSwap) throws(CommandRejection) -> CommandResult {
+    func apply(_ swap: CompareAndSwapRequest) throws(CommandRejection) -> CommandResult {
         try answering(.swap, swap.requestID) { () throws(CommandRejection) in
             try require(key: swap.key)
             let current = variables[UTF8Key(swap.key)]?.revision ?? 0
@@ -31,7 +31,7 @@ extension WorkflowMachine {
         }
     }
 
-    func apply(_ delete: Command.VariableDelete) throws(CommandRejection) -> CommandResult {
+    func apply(_ delete: DeleteRequest) throws(CommandRejection) -> CommandResult {
         try answering(.delete, delete.requestID) { () throws(CommandRejection) in
             try require(key: delete.key)
             let removed = variables.removeValue(forKey: UTF8Key(delete.key))

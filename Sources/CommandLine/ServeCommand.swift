@@ -74,22 +74,16 @@ struct ServeCommand: ParsableCommand {
     }
 
     func run() throws {
-        var configuration = configuration
+        let configuration = configuration
         let reactor = configuration.limits.reactor
         DescriptorBudget.raise(to: configuration.limits.wire.connectionCountMax + 2 * reactor.reservedDescriptorCount)
-        configuration.limits.wire = configuration.limits.wire.fittingDescriptors(reactor)
         try Console.writeInBackground(limits: configuration.limits.telemetry, metrics: configuration.metrics) {
             [logFormat] count in
             logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
         }
         LineLogHandler.install(level: logLevel, format: logFormat)
         let loop = try EventLoop()
-        let seed = SystemRandomNumberGenerator.seed()
-        let disk: any Disk = inMemory ? MemoryDisk() : FileDisk()
-        let server = ServerProcess(
-            loop: loop, environment: loop.environment(disk: disk, randomSeed: seed), configuration: configuration,
-            adminAddress: adminAddress, securityFiles: security.files, logFormat: logFormat)
-        let code = server.run()
+        let code = ServerProcess(self, configuration, on: loop).run()
         loop.close()
         Console.flush()
         if code != 0 { throw ExitCode(code) }
@@ -119,29 +113,19 @@ private enum ServerExit: Int32 {
 /// The life of `raftoral serve`: the node, and the signals that end it.
 private final class ServerProcess {
     private let loop: EventLoop
-    private var environment: Environment
-    private var configuration: NodeConfiguration
-    private let adminAddress: HostPort?
-    private let securityFiles: SecurityFiles
-    private var security: Security?
-    private var admin: AdminServer?
-    private var node: Node?
+    private let flags: ServeCommand
+    private let configuration: NodeConfiguration
+    private var report = StartReport()
+    private var node: RunningNode?
     private var exitCode: Int32 = 0
     private var isStopping = false
-    private let logFormat: LogFormat
     private var signals: SignalWatch?
     private var reloads: SignalWatch?
 
-    init(
-        loop: EventLoop, environment: Environment, configuration: NodeConfiguration, adminAddress: HostPort?,
-        securityFiles: SecurityFiles, logFormat: LogFormat
-    ) {
-        self.logFormat = logFormat
-        self.adminAddress = adminAddress
-        self.securityFiles = securityFiles
-        self.loop = loop
-        self.environment = environment
+    init(_ flags: ServeCommand, _ configuration: NodeConfiguration, on loop: EventLoop) {
+        self.flags = flags
         self.configuration = configuration
+        self.loop = loop
     }
 
     /// Returns the exit code once the node has ended.
@@ -158,18 +142,15 @@ private final class ServerProcess {
     }
 
     private func start() async {
-        var registry = WorkflowRegistry()
-        SampleWorkflows.register(in: &registry)
-        var report = StartReport()
-        guard startAdmin(), startSecurity() else { return }
-        do throws(NodeError) {
-            let node = try await Node.start(
-                configuration, environment: environment, registry: registry, logger: Logger(label: "raftoral"),
-                report: { report.print($0) })
-            self.node = node
-            admin?.node = node
-            node.onStop = { [unowned self] reason in fail(reason) }
-            security?.warnIfOpen(configuration.address)
+        let process = LoopBound(self, to: loop)
+        do {
+            node = try await RunningNode.start(
+                configuration, on: loop, disk: flags.inMemory ? MemoryDisk() : FileDisk(),
+                adminAddress: flags.adminAddress, security: flags.security.files,
+                onStop: { process.value.fail($0) },
+                report: { process.value.report.print($0) },
+                onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
+                workflows: { SampleWorkflows.register(in: &$0) })
             // Once the first answers are out: parsing of flags, joining and recovery are over.
             _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
         } catch {
@@ -177,44 +158,13 @@ private final class ServerProcess {
         }
     }
 
-    /// Before the node, so that whoever watches sees that it starts. False: it cannot, and the process ends.
-    private func startAdmin() -> Bool {
-        guard let adminAddress else { return true }
-        do throws(NetworkError) {
-            let admin = try AdminServer(on: loop, address: adminAddress, limits: configuration.limits.admin)
-            self.admin = admin
-            Console.out("📊 Admin server listening on http://\(admin.address)")
-            return true
-        } catch {
-            fail(.cannotBindAdmin(error))
-            return false
-        }
-    }
-
-    /// False: it cannot be used, and the process ends.
-    private func startSecurity() -> Bool {
-        do throws(SecurityFailure) {
-            let files = environment.disk is MemoryDisk ? FileDisk() : environment.disk
-            let security = try Security(
-                securityFiles, environment: environment, files: files, limits: configuration.limits,
-                metrics: configuration.metrics, logger: Logger(label: "raftoral"))
-            self.security = security
-            environment = security.environment
-            configuration.access = security.access
-            return true
-        } catch {
-            fail(.cannotSecure(error.description))
-            return false
-        }
-    }
-
-    private func fail(_ error: NodeError) {
+    private func fail(_ error: any Error) {
         guard !isStopping else { return }
-        switch logFormat {
+        switch flags.logFormat {
         case .text: Console.error("✗ \(error)")
-        case .json: Console.error(logFormat.line(.critical, "\(error)"))
+        case .json: Console.error(flags.logFormat.line(.critical, "\(error)"))
         }
-        exitCode = if case .removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
+        exitCode = if case NodeError.removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
         end()
     }
 
@@ -235,10 +185,10 @@ private final class ServerProcess {
     }
 
     private func reload() {
-        if securityFiles.isEmpty {
+        if flags.security.files.isEmpty {
             Logger(label: "raftoral").notice("SIGHUP: this node has no files of TLS or access to read again")
         } else {
-            security?.tick()
+            node?.reloadSecurityFiles()
         }
     }
 
@@ -254,9 +204,7 @@ private final class ServerProcess {
 
     private func end() {
         signals?.cancel()
-        admin?.close()
         reloads?.cancel()
-        security?.close()
         loop.stop()
     }
 }

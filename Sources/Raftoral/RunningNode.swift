@@ -63,17 +63,20 @@ public final class RunningNode: WorkflowClient {
     ///     waits there; so register the same ones on all nodes.
     ///   - onStop: called on the loop when the node stops by itself: removed from the cluster, or its disk failed.
     ///   - report: called on the loop with what happens while the node starts.
+    ///   - onAdminListening: called on the loop with the address of the admin server, which answers while the node starts.
     public static func start(
         _ configuration: NodeConfiguration, on loop: EventLoop, disk: any Disk = FileDisk(),
         adminAddress: HostPort? = nil, security files: SecurityFiles = SecurityFiles(),
         logger: Logger = Logger(label: "raftoral"),
         onStop: @escaping @Sendable (NodeError) -> Void = { _ in },
         report: @escaping @Sendable (StartEvent) -> Void = { _ in },
+        onAdminListening: @escaping @Sendable (HostPort) -> Void = { _ in },
         workflows register: (inout WorkflowRegistry) throws -> Void
     ) async throws -> RunningNode {
         try await start(
             configuration, on: loop, disk: disk, adminAddress: adminAddress, security: files, logger: logger,
-            onStop: onStop, report: report, adjusting: { _ in }, workflows: register)
+            onStop: onStop, report: report, onAdminListening: onAdminListening, adjusting: { _ in }, workflows: register
+        )
     }
 
     /// - Parameter adjust: called on the loop, with what the node will run in.
@@ -82,6 +85,7 @@ public final class RunningNode: WorkflowClient {
         security files: SecurityFiles = SecurityFiles(), logger: Logger,
         onStop: @escaping @Sendable (NodeError) -> Void = { _ in },
         report: @escaping @Sendable (StartEvent) -> Void = { _ in },
+        onAdminListening: @escaping @Sendable (HostPort) -> Void = { _ in },
         adjusting adjust: @escaping @Sendable (inout Environment) -> Void,
         workflows register: (inout WorkflowRegistry) throws -> Void
     ) async throws -> RunningNode {
@@ -91,7 +95,7 @@ public final class RunningNode: WorkflowClient {
         let started = try await loop.hop(with: LoopBound((), to: loop)) { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
-            configuration.limits.wire = configuration.limits.wire.fittingDescriptors()
+            configuration.limits.wire = configuration.limits.wire.fittingDescriptors(configuration.limits.reactor)
             var plain = loop.environment(disk: disk, randomSeed: generator.next())
             adjust(&plain)
             let security: Security
@@ -112,12 +116,14 @@ public final class RunningNode: WorkflowClient {
                 security.close()
                 return .failure(.cannotBindAdmin(error))
             }
+            if let admin { onAdminListening(admin.address) }
             do throws(NodeError) {
                 let node = try await Node.start(
                     configuration, environment: security.environment, registry: workflows, logger: logger,
                     report: report)
                 node.onStop = onStop
                 admin?.node = node
+                security.warnIfOpen(configuration.address)
                 return .success(RunningNode(node, admin, security, files, loop, logger))
             } catch {
                 admin?.close()
@@ -143,6 +149,9 @@ public final class RunningNode: WorkflowClient {
             security.value.close()
         }
     }
+
+    /// Reads the files of TLS and access again now. A file that cannot be used is logged and changes nothing.
+    public func reloadSecurityFiles() { loop.start { [security] in security.value.tick() } }
 
     // MARK: - Everything else
 

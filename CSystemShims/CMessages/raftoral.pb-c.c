@@ -2032,6 +2032,96 @@ void   raftoral__get_workflow_progress_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_workflow_progress_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__query_workflow_request__init
+                     (Raftoral__QueryWorkflowRequest         *message)
+{
+  static const Raftoral__QueryWorkflowRequest init_value = RAFTORAL__QUERY_WORKFLOW_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__query_workflow_request__get_packed_size
+                     (const Raftoral__QueryWorkflowRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__query_workflow_request__pack
+                     (const Raftoral__QueryWorkflowRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__query_workflow_request__pack_to_buffer
+                     (const Raftoral__QueryWorkflowRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__QueryWorkflowRequest *
+       raftoral__query_workflow_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__QueryWorkflowRequest *)
+     protobuf_c_message_unpack (&raftoral__query_workflow_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__query_workflow_request__free_unpacked
+                     (Raftoral__QueryWorkflowRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__query_workflow_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__query_workflow_response__init
+                     (Raftoral__QueryWorkflowResponse         *message)
+{
+  static const Raftoral__QueryWorkflowResponse init_value = RAFTORAL__QUERY_WORKFLOW_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__query_workflow_response__get_packed_size
+                     (const Raftoral__QueryWorkflowResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__query_workflow_response__pack
+                     (const Raftoral__QueryWorkflowResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__query_workflow_response__pack_to_buffer
+                     (const Raftoral__QueryWorkflowResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__QueryWorkflowResponse *
+       raftoral__query_workflow_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__QueryWorkflowResponse *)
+     protobuf_c_message_unpack (&raftoral__query_workflow_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__query_workflow_response__free_unpacked
+                     (Raftoral__QueryWorkflowResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__query_workflow_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__update_workflow_request__init
                      (Raftoral__UpdateWorkflowRequest         *message)
 {
@@ -7055,6 +7145,108 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_progress_response__descr
   (ProtobufCMessageInit) raftoral__get_workflow_progress_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_descriptors[3] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowRequest, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__query_workflow_request__field_indices_by_name[] = {
+  2,   /* field[2] = name */
+  1,   /* field[1] = run_id */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__query_workflow_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.QueryWorkflowRequest",
+  "QueryWorkflowRequest",
+  "Raftoral__QueryWorkflowRequest",
+  "raftoral",
+  sizeof(Raftoral__QueryWorkflowRequest),
+  3,
+  raftoral__query_workflow_request__field_descriptors,
+  raftoral__query_workflow_request__field_indices_by_name,
+  1,  raftoral__query_workflow_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__query_workflow_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__query_workflow_response__field_descriptors[1] =
+{
+  {
+    "value",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowResponse, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__query_workflow_response__field_indices_by_name[] = {
+  0,   /* field[0] = value */
+};
+static const ProtobufCIntRange raftoral__query_workflow_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__query_workflow_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.QueryWorkflowResponse",
+  "QueryWorkflowResponse",
+  "Raftoral__QueryWorkflowResponse",
+  "raftoral",
+  sizeof(Raftoral__QueryWorkflowResponse),
+  1,
+  raftoral__query_workflow_response__field_descriptors,
+  raftoral__query_workflow_response__field_indices_by_name,
+  1,  raftoral__query_workflow_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__query_workflow_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_descriptors[5] =
 {
   {
@@ -8993,7 +9185,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[9] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[10] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -9003,6 +9195,7 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "SignalWorkflow", &raftoral__signal_workflow_request__descriptor, &raftoral__signal_workflow_response__descriptor },
   { "CancelWorkflow", &raftoral__cancel_workflow_request__descriptor, &raftoral__cancel_workflow_response__descriptor },
   { "GetWorkflowProgress", &raftoral__get_workflow_progress_request__descriptor, &raftoral__get_workflow_progress_response__descriptor },
+  { "QueryWorkflow", &raftoral__query_workflow_request__descriptor, &raftoral__query_workflow_response__descriptor },
   { "UpdateWorkflow", &raftoral__update_workflow_request__descriptor, &raftoral__update_workflow_response__descriptor },
 };
 const unsigned raftoral__workflow_service__method_indices_by_name[] = {
@@ -9011,10 +9204,11 @@ const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
   3,        /* ListWorkflows */
+  8,        /* QueryWorkflow */
   5,        /* SignalWorkflow */
   0,        /* StartWorkflow */
   4,        /* TerminateWorkflow */
-  8         /* UpdateWorkflow */
+  9         /* UpdateWorkflow */
 };
 const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
 {
@@ -9023,7 +9217,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  9,
+  10,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -9091,13 +9285,21 @@ void raftoral__workflow_service__get_workflow_progress(ProtobufCService *service
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__workflow_service__query_workflow(ProtobufCService *service,
+                                                const Raftoral__QueryWorkflowRequest *input,
+                                                Raftoral__QueryWorkflowResponse_Closure closure,
+                                                void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__workflow_service__update_workflow(ProtobufCService *service,
                                                  const Raftoral__UpdateWorkflowRequest *input,
                                                  Raftoral__UpdateWorkflowResponse_Closure closure,
                                                  void *closure_data)
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)

@@ -88,6 +88,10 @@ extension Node {
         }
     }
 
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(GRPCStatus) -> QueryWorkflowResponse {
+        try await local { WorkflowService(node: self, group: $0).query($1, request) }
+    }
+
     /// Waits as `workflowResult` does.
     public func updateWorkflow(_ request: UpdateWorkflowRequest) async throws(GRPCStatus) -> UpdateWorkflowResponse {
         try await waitingForRun { () throws(GRPCStatus) in

@@ -116,6 +116,11 @@ extension ClusterNode {
         _ request: GetWorkflowProgressRequest
     ) async throws(WorkflowCallError) -> GetWorkflowProgressResponse { try await running.workflowProgress(request) }
 
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(WorkflowCallError) -> QueryWorkflowResponse
+    {
+        try await running.queryWorkflow(request)
+    }
+
     public func updateWorkflow(
         _ request: UpdateWorkflowRequest
     ) async throws(WorkflowCallError) -> UpdateWorkflowResponse { try await running.updateWorkflow(request) }

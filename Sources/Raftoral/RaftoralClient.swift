@@ -124,6 +124,11 @@ public final class RaftoralClient: WorkflowClient {
         }
     }
 
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(WorkflowCallError) -> QueryWorkflowResponse
+    {
+        try await call(WorkflowServicePath.query, request, QueryWorkflowResponse.self, kind: .read)
+    }
+
     /// Waits as `workflowResult` does.
     public func updateWorkflow(
         _ request: UpdateWorkflowRequest

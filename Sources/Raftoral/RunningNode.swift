@@ -217,6 +217,11 @@ extension RunningNode {
         try await call { node throws(GRPCStatus) in try await node.workflowProgress(request) }
     }
 
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(WorkflowCallError) -> QueryWorkflowResponse
+    {
+        try await call { node throws(GRPCStatus) in try await node.queryWorkflow(request) }
+    }
+
     public func updateWorkflow(
         _ request: UpdateWorkflowRequest
     ) async throws(WorkflowCallError) -> UpdateWorkflowResponse {

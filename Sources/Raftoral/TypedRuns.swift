@@ -114,6 +114,15 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         }
     }
 
+    /// The value that the run has published last; nil before the first one.
+    public func query<Value>(_ query: QueryDefinition<Value>) async throws(WorkflowCallError) -> Value? {
+        let request = QueryWorkflowRequest(workflowID: handle.workflowID, runID: handle.runID, name: query.name)
+        guard let value = try await client.queryWorkflow(request).value else { return nil }
+        do { return try JSON.decode(Value.self, value) } catch {
+            throw .unreadable("the query \"\(query.name)\": \(JSON.explain(error))")
+        }
+    }
+
     /// What the run reports, from its last report on, until it ends. A slow reader gets the newest report, and not all of them.
     public var progress: WorkflowProgress<W> { WorkflowProgress(client: client, run: handle) }
 

@@ -36,6 +36,9 @@ public protocol WorkflowClient: Sendable {
         _ request: GetWorkflowProgressRequest
     ) async throws(WorkflowCallError) -> GetWorkflowProgressResponse
 
+    /// The newest value that a run has published under a name.
+    func queryWorkflow(_ request: QueryWorkflowRequest) async throws(WorkflowCallError) -> QueryWorkflowResponse
+
     /// Gives a run an update, and waits for its answer. A repetition with the same request id gets the same answer.
     func updateWorkflow(_ request: UpdateWorkflowRequest) async throws(WorkflowCallError) -> UpdateWorkflowResponse
 }
@@ -61,6 +64,11 @@ extension WorkflowClient {
     public func workflowProgress(
         _ request: GetWorkflowProgressRequest
     ) async throws(WorkflowCallError) -> GetWorkflowProgressResponse { throw cannot("follow workflows") }
+
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(WorkflowCallError) -> QueryWorkflowResponse
+    {
+        throw cannot("query workflows")
+    }
 
     public func updateWorkflow(
         _ request: UpdateWorkflowRequest

@@ -67,6 +67,7 @@ struct Shipment: Workflow {
 struct Count: Workflow {
     struct Progress: Codable, Sendable { var sum: Int }
     static let add = Update<Int, Int>("add")
+    static let missing = Query<Int>("missing")
 
     func run(_ end: Int, _ context: Context<Self>) async throws -> Int {
         var sum = 0
@@ -74,6 +75,7 @@ struct Count: Workflow {
             try await context.answer(Self.add) { number in
                 guard number > 0 else { throw WorkflowFailure("\(number) is not positive") }
                 sum += number
+                try await context.publish(Self.missing, end - sum)
                 return sum
             }
             try await context.report(Progress(sum: sum))

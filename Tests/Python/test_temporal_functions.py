@@ -78,7 +78,7 @@ def test_a_function_is_signalled_and_terminated(node):
             id="o", task_queue=QUEUE, start_signal="hello")
         await handle.signal("again", 7)
         assert await handle.query("progress") is None
-        with pytest.raises(WorkflowQueryFailedError, match="answers the query 'progress', and no query 'state'"):
+        with pytest.raises(WorkflowQueryFailedError, match="has published no 'state'"):
             await handle.query("state")
         await handle.terminate(reason="the shop is closed")
         with pytest.raises(WorkflowFailureError) as caught:
@@ -100,10 +100,12 @@ def test_a_function_answers_updates_and_says_how_far_it_is(services):
             await handle.execute_update("add", -1)
         assert caught.value.cause.message == "-1 is not positive"
         assert await handle.query("progress") == {"sum": 3}
+        assert await handle.query("missing") == 7
         last = await handle.start_update("add", 7, wait_for_stage=WorkflowUpdateStage.ACCEPTED)
         assert await handle.result() == 10
         assert await last.result() == 10
         assert await handle.query("progress") == {"sum": 10}
+        assert await handle.query("missing") == 0
 
     use(services.node("--bootstrap").wait_until_running(), body)
 

@@ -7,6 +7,7 @@ private enum AddressError: Error, Codable, Equatable { case shipped(to: String) 
 private struct Delivery: Workflow {
     typealias Failure = AddressError
     static let address = Update<String, Int>("address")
+    static let destination = Query<String>("destination")
     static let ship = Signal<Bool>("ship")
 
     enum Progress: Codable, Sendable, Equatable {
@@ -23,6 +24,7 @@ private struct Delivery: Workflow {
                 guard !new.isEmpty else { throw WorkflowFailure("the address is empty") }
                 // A step in an answer is a step like any other.
                 address = try await context.step("look up") { new.uppercased() }
+                try await context.publish(Self.destination, address)
                 changeCount += 1
                 return changeCount
             }
@@ -74,12 +76,13 @@ final class UpdateTests: LoopTestCase {
         } catch { return error }
     }
 
-    func testARunAnswersUpdatesAndReportsProgressThroughARestart() throws {
+    func testARunAnswersUpdatesAndQueriesAndReportsProgressThroughARestart() throws {
         let disk = MemoryDisk()
         let nodes = TestNodes(loop: loop, disk: { disk })
         try onLoop {
             var node = try await nodes.start(bootstrap: true, workflows: { $0.register(Delivery()) })
             var run = try await node.start(Delivery.self, "here", id: "d")
+            var destinations = [try await run.query(Delivery.destination)]
             let first = try await run.update(Delivery.address, "there")
             XCTAssertEqual(first, 1)
             let empty = await Self.error { () async throws(WorkflowRunError<AddressError>) in
@@ -90,6 +93,7 @@ final class UpdateTests: LoopTestCase {
 
             node = try await nodes.start(workflows: { $0.register(Delivery()) })
             run = node.run(of: Delivery.self, id: "d")
+            destinations.append(try await run.query(Delivery.destination))
             let second = try await run.update(Delivery.address, "far away")
             XCTAssertEqual(second, 2)
             let follower = run
@@ -106,6 +110,8 @@ final class UpdateTests: LoopTestCase {
             // An ended run still says what it has reported.
             let all = try await run.progress.reduce(into: []) { $0.append($1) }
             XCTAssertEqual(all, [.on(way: "FAR AWAY")])
+            destinations.append(try await run.query(Delivery.destination))
+            XCTAssertEqual(destinations, [nil, "THERE", "FAR AWAY"])
             let steps = try await run.steps
             XCTAssertEqual(steps.filter { $0 == "look up" }.count, 2)
             await node.shutdown()

@@ -60,6 +60,8 @@ typedef struct Raftoral__CancelWorkflowRequest Raftoral__CancelWorkflowRequest;
 typedef struct Raftoral__CancelWorkflowResponse Raftoral__CancelWorkflowResponse;
 typedef struct Raftoral__GetWorkflowProgressRequest Raftoral__GetWorkflowProgressRequest;
 typedef struct Raftoral__GetWorkflowProgressResponse Raftoral__GetWorkflowProgressResponse;
+typedef struct Raftoral__QueryWorkflowRequest Raftoral__QueryWorkflowRequest;
+typedef struct Raftoral__QueryWorkflowResponse Raftoral__QueryWorkflowResponse;
 typedef struct Raftoral__UpdateWorkflowRequest Raftoral__UpdateWorkflowRequest;
 typedef struct Raftoral__UpdateWorkflowResponse Raftoral__UpdateWorkflowResponse;
 typedef struct Raftoral__PutRequest Raftoral__PutRequest;
@@ -1119,6 +1121,40 @@ struct  Raftoral__GetWorkflowProgressResponse
 #define RAFTORAL__GET_WORKFLOW_PROGRESS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_progress_response__descriptor) \
     , (char *)protobuf_c_empty_string, NULL, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED }
+
+
+/*
+ * Reads what a Swift workflow has published under a name.
+ */
+struct  Raftoral__QueryWorkflowRequest
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  /*
+   * empty: the newest run of the id
+   */
+  char *run_id;
+  char *name;
+};
+#define RAFTORAL__QUERY_WORKFLOW_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__query_workflow_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+/*
+ * The newest value of that name.
+ */
+struct  Raftoral__QueryWorkflowResponse
+{
+  ProtobufCMessage base;
+  /*
+   * absent: the run has published none
+   */
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__QUERY_WORKFLOW_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__query_workflow_response__descriptor) \
+    , NULL }
 
 
 /*
@@ -2493,6 +2529,44 @@ Raftoral__GetWorkflowProgressResponse *
 void   raftoral__get_workflow_progress_response__free_unpacked
                      (Raftoral__GetWorkflowProgressResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__QueryWorkflowRequest methods */
+void   raftoral__query_workflow_request__init
+                     (Raftoral__QueryWorkflowRequest         *message);
+size_t raftoral__query_workflow_request__get_packed_size
+                     (const Raftoral__QueryWorkflowRequest   *message);
+size_t raftoral__query_workflow_request__pack
+                     (const Raftoral__QueryWorkflowRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__query_workflow_request__pack_to_buffer
+                     (const Raftoral__QueryWorkflowRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__QueryWorkflowRequest *
+       raftoral__query_workflow_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__query_workflow_request__free_unpacked
+                     (Raftoral__QueryWorkflowRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__QueryWorkflowResponse methods */
+void   raftoral__query_workflow_response__init
+                     (Raftoral__QueryWorkflowResponse         *message);
+size_t raftoral__query_workflow_response__get_packed_size
+                     (const Raftoral__QueryWorkflowResponse   *message);
+size_t raftoral__query_workflow_response__pack
+                     (const Raftoral__QueryWorkflowResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__query_workflow_response__pack_to_buffer
+                     (const Raftoral__QueryWorkflowResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__QueryWorkflowResponse *
+       raftoral__query_workflow_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__query_workflow_response__free_unpacked
+                     (Raftoral__QueryWorkflowResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__UpdateWorkflowRequest methods */
 void   raftoral__update_workflow_request__init
                      (Raftoral__UpdateWorkflowRequest         *message);
@@ -3181,6 +3255,12 @@ typedef void (*Raftoral__GetWorkflowProgressRequest_Closure)
 typedef void (*Raftoral__GetWorkflowProgressResponse_Closure)
                  (const Raftoral__GetWorkflowProgressResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__QueryWorkflowRequest_Closure)
+                 (const Raftoral__QueryWorkflowRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__QueryWorkflowResponse_Closure)
+                 (const Raftoral__QueryWorkflowResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__UpdateWorkflowRequest_Closure)
                  (const Raftoral__UpdateWorkflowRequest *message,
                   void *closure_data);
@@ -3382,6 +3462,10 @@ struct Raftoral__WorkflowService_Service
                                 const Raftoral__GetWorkflowProgressRequest *input,
                                 Raftoral__GetWorkflowProgressResponse_Closure closure,
                                 void *closure_data);
+  void (*query_workflow)(Raftoral__WorkflowService_Service *service,
+                         const Raftoral__QueryWorkflowRequest *input,
+                         Raftoral__QueryWorkflowResponse_Closure closure,
+                         void *closure_data);
   void (*update_workflow)(Raftoral__WorkflowService_Service *service,
                           const Raftoral__UpdateWorkflowRequest *input,
                           Raftoral__UpdateWorkflowResponse_Closure closure,
@@ -3402,6 +3486,7 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## signal_workflow,\
       function_prefix__ ## cancel_workflow,\
       function_prefix__ ## get_workflow_progress,\
+      function_prefix__ ## query_workflow,\
       function_prefix__ ## update_workflow  }
 void raftoral__workflow_service__start_workflow(ProtobufCService *service,
                                                 const Raftoral__StartWorkflowRequest *input,
@@ -3435,6 +3520,10 @@ void raftoral__workflow_service__get_workflow_progress(ProtobufCService *service
                                                        const Raftoral__GetWorkflowProgressRequest *input,
                                                        Raftoral__GetWorkflowProgressResponse_Closure closure,
                                                        void *closure_data);
+void raftoral__workflow_service__query_workflow(ProtobufCService *service,
+                                                const Raftoral__QueryWorkflowRequest *input,
+                                                Raftoral__QueryWorkflowResponse_Closure closure,
+                                                void *closure_data);
 void raftoral__workflow_service__update_workflow(ProtobufCService *service,
                                                  const Raftoral__UpdateWorkflowRequest *input,
                                                  Raftoral__UpdateWorkflowResponse_Closure closure,
@@ -3624,6 +3713,8 @@ extern const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descr
 extern const ProtobufCMessageDescriptor raftoral__cancel_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_workflow_progress_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_workflow_progress_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__query_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__update_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__update_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__put_request__descriptor;

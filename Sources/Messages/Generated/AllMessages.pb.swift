@@ -44,6 +44,8 @@ package enum AllMessages {
         CancelWorkflowResponse.self,
         GetWorkflowProgressRequest.self,
         GetWorkflowProgressResponse.self,
+        QueryWorkflowRequest.self,
+        QueryWorkflowResponse.self,
         UpdateWorkflowRequest.self,
         UpdateWorkflowResponse.self,
         PutRequest.self,

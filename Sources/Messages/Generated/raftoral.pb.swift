@@ -1754,6 +1754,80 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
     }
 }
 
+/// Reads what a Swift workflow has published under a name.
+public struct QueryWorkflowRequest: WireMessage {
+    public var workflowID: String
+    /// Empty: the newest run of the id.
+    public var runID: RunID?
+    public var name: String
+
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "") {
+        self.workflowID = workflowID
+        self.runID = runID
+        self.name = name
+    }
+}
+
+extension QueryWorkflowRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__QueryWorkflowRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__query_workflow_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.QueryWorkflowRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__query_workflow_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.QueryWorkflowRequest.workflow_id"),
+            runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.QueryWorkflowRequest.run_id"),
+            name: try FieldReader.text(raw.pointee.name, "raftoral.QueryWorkflowRequest.name"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.runIfAny(self.runID)
+        raw.pointee.name = writer.text(self.name)
+    }
+}
+
+/// The newest value of that name.
+public struct QueryWorkflowResponse: WireMessage {
+    /// Absent: the run has published none.
+    public var value: Payload?
+
+    public init(value: Payload? = nil) {
+        self.value = value
+    }
+}
+
+extension QueryWorkflowResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__QueryWorkflowResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__query_workflow_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.QueryWorkflowResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__query_workflow_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            value: try FieldReader.message(raw.pointee.value))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.value = writer.message(self.value)
+    }
+}
+
 /// Gives a run something that it answers.
 public struct UpdateWorkflowRequest: WireMessage {
     public var workflowID: String
@@ -2883,6 +2957,7 @@ public enum WorkflowServicePath {
     public static let signal = "/raftoral.WorkflowService/SignalWorkflow"
     public static let cancel = "/raftoral.WorkflowService/CancelWorkflow"
     public static let progress = "/raftoral.WorkflowService/GetWorkflowProgress"
+    public static let query = "/raftoral.WorkflowService/QueryWorkflow"
     public static let update = "/raftoral.WorkflowService/UpdateWorkflow"
 }
 

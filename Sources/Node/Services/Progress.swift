@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import RaftoralWorkflow
 
-// What callers ask of a run of a Swift function while it goes on: how far it has come, and updates.
+// What callers ask of a run of a Swift function while it runs: progress, queries and updates.
 extension WorkflowService {
     /// Answers once the run has reported something that the caller does not know, or has ended.
     func progress(_ call: any ServiceCall, _ request: GetWorkflowProgressRequest) {
@@ -41,6 +41,14 @@ extension WorkflowService {
         return GetWorkflowProgressResponse(
             runID: run.id, progress: report?.value, logIndex: report?.index ?? 0, status: run.status
         ).encoded()
+    }
+
+    func query(_ call: any ServiceCall, _ request: QueryWorkflowRequest) {
+        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the query's name is empty") }
+        node.read(group, stale: false, for: call) { machine throws(GRPCStatus) in
+            let found = try find(machine, workflowID: request.workflowID, runID: request.runID)
+            return QueryWorkflowResponse(value: (machine.wholeRun(found.id) ?? found).published(request.name)).encoded()
+        }
     }
 
     func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {

@@ -51,6 +51,7 @@ protocol WorkflowServiceHandler {
     func cancel(_ call: any ServiceCall, _ request: CancelWorkflowRequest)
     /// Waits until the run reports something new or ends.
     func progress(_ call: any ServiceCall, _ request: GetWorkflowProgressRequest)
+    func query(_ call: any ServiceCall, _ request: QueryWorkflowRequest)
     /// Waits until the run has answered. A repetition with the same request_id gets the same answer.
     func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest)
 }
@@ -65,6 +66,7 @@ extension WorkflowServiceHandler {
         server.unary(WorkflowServicePath.signal, SignalWorkflowRequest.self) { self.signal($0, $1) }
         server.unary(WorkflowServicePath.cancel, CancelWorkflowRequest.self) { self.cancel($0, $1) }
         server.unary(WorkflowServicePath.progress, GetWorkflowProgressRequest.self) { self.progress($0, $1) }
+        server.unary(WorkflowServicePath.query, QueryWorkflowRequest.self) { self.query($0, $1) }
         server.unary(WorkflowServicePath.update, UpdateWorkflowRequest.self) { self.update($0, $1) }
     }
 }

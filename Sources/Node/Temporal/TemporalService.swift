@@ -187,10 +187,11 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         }
     }
 
-    /// A Swift function answers one query: how far it has come.
+    /// A Swift workflow answers with what it has published.
     private func answer(_ call: any ServiceCall, _ query: Temporal.WorkflowQuery, of function: WorkflowRun) {
-        guard query.queryType == WorkflowRun.progressKey else {
-            let reason = "a Swift workflow answers the query 'progress', and no query '\(query.queryType)'"
+        let value = function.published(query.queryType)
+        guard value != nil || query.queryType == WorkflowRun.progressKey else {
+            let reason = "the Swift workflow has published no '\(query.queryType)': check the name, or ask later"
             let failure = Temporal.Failure(message: reason, source: "Swift")
             return call.fail(
                 GRPCStatus(.invalidArgument, reason),
@@ -198,7 +199,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
                     "temporal.api.errordetails.v1.QueryFailedFailure",
                     Temporal.QueryFailedFailure(failure: failure.encoded()).encoded()))
         }
-        call.respond(Temporal.QueryWorkflowResponse(queryResult: (function.progress?.value ?? .null).list))
+        call.respond(Temporal.QueryWorkflowResponse(queryResult: (value ?? .null).list))
     }
 }
 

@@ -197,6 +197,11 @@ extension WorkflowRun {
     /// What the function has reported last. Nil: nothing, or it is only in the history any more.
     package var progress: HistoryEvent? { progressPosition.flatMap { record(at: $0) } }
 
+    /// The newest value of a variable of the run: the answer to a query of this name.
+    package func published(_ name: String) -> Payload? {
+        records.last { $0.kind == .variable && $0.key == name && $0.failure.isEmpty }?.value
+    }
+
     package func insert(_ record: HistoryEvent) {
         let place = index(of: record.position)
         if place == records.count { records.append(record) } else { records.insert(record, at: place) }

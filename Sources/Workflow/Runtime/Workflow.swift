@@ -35,6 +35,7 @@ extension Workflow {
     // Names for use within workflows, which collide with nothing elsewhere.
     public typealias Context<W: Workflow> = TypedWorkflowContext<W>
     public typealias Signal<Value: Codable & Sendable> = WorkflowSignal<Value>
+    public typealias Query<Value: Codable & Sendable> = QueryDefinition<Value>
     public typealias Update<Input: Codable & Sendable, Output: Codable & Sendable> = UpdateDefinition<Input, Output>
 
     public static var workflowType: String { "\(Self.self)" }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import Synchronization
 
 /// An attempt of a step took too long. It is tried again like one that threw any other error.
 public struct StepTimedOut: Error, Equatable, Sendable, CustomStringConvertible {
@@ -49,6 +50,15 @@ extension WorkflowContext {
         try await step(name, timeout: timeout, retry: retry, on: executor) { _ in try await body() }
     }
 
+    /// Reports from the body of a step that it makes progress: the step's `timeout` starts again. Cheap enough for a loop.
+    ///
+    /// Throws `CancellationError` when the attempt has timed out, or the run was terminated or moved to another node.
+    public func heartbeat() throws {
+        guard StepScope.isInside else { throw WorkflowMisuse.outsideOfStep }
+        try Task.checkCancellation()
+        StepHeartbeat.current?.beat()
+    }
+
     private func timedStep<Output: Codable & Sendable>(
         _ name: String, _ timeout: Duration, _ retry: RetryPolicy, _ executor: StepExecutor?,
         _ body: @escaping @Sendable (StepToken) async throws -> Payload
@@ -61,10 +71,33 @@ extension WorkflowContext {
     }
 }
 
+/// Carries the heartbeats of an attempt to the loop, which keeps the time. At most one is on its way.
+private final class StepHeartbeat: Sendable {
+    @TaskLocal static var current: StepHeartbeat?
+
+    private let loop: any LoopExecutor
+    private let record: @Sendable () -> Void
+    private let isOnItsWay = Atomic(false)
+
+    init(on loop: any LoopExecutor, record: @escaping @Sendable () -> Void) {
+        self.loop = loop
+        self.record = record
+    }
+
+    func beat() {
+        if isOnItsWay.exchange(true, ordering: .relaxed) { return }
+        loop.start { [self] in
+            isOnItsWay.store(false, ordering: .relaxed)
+            record()
+        }
+    }
+}
+
 extension RunExecution {
     /// What became of an attempt that may take longer than anybody waits for it. Used on the loop only.
     private final class Attempt {
         var outcome: Result<Payload, any Error>?
+        var lastHeartbeat: Nanoseconds?
     }
 
     /// Throws `StepTimedOut` when the body has not ended in time, and leaves it alone then.
@@ -75,11 +108,17 @@ extension RunExecution {
         let wait = makeDelayID()
         let loop = executor.scheduler.loop
         let attempt = LoopBound(Attempt(), to: loop)
+        let clock = LoopBound(runtime.clock, to: loop)
         let execution = LoopBound(self, to: loop)
+        let heartbeat = StepHeartbeat(on: loop) { attempt.value.lastHeartbeat = clock.value.now }
         let task = Task(executorPreference: executor) {
             let outcome: Result<Payload, any Error>
-            do { outcome = .success(try await execution.value.performTraced(body, token, of: name, on: target)) } catch
-            {
+            do {
+                let value = try await StepHeartbeat.$current.withValue(heartbeat) {
+                    try await execution.value.performTraced(body, token, of: name, on: target)
+                }
+                outcome = .success(value)
+            } catch {
                 outcome = .failure(error)
             }
             attempt.value.outcome = outcome
@@ -87,6 +126,11 @@ extension RunExecution {
         }
         defer { task.cancel() }
         try await delay(timeout.nanoseconds, as: wait)
+        while attempt.value.outcome == nil, let last = attempt.value.lastHeartbeat {
+            let silence = clock.value.now - last
+            guard silence < timeout.nanoseconds else { break }
+            try await delay(timeout.nanoseconds - silence, as: wait)
+        }
         guard let outcome = attempt.value.outcome else { throw StepTimedOut(timeout: timeout) }
         return try outcome.get()
     }

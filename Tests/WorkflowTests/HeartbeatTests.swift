@@ -1,0 +1,37 @@
+import RaftoralBase
+import XCTest
+
+@testable import RaftoralWorkflow
+
+final class HeartbeatTests: XCTestCase {
+    /// A step with a timeout of 10 s that sends a heartbeat after each pause.
+    private func run(pauses: String) throws -> (outcome: String, end: Nanoseconds) {
+        var registry = WorkflowRegistry()
+        registry.register("import") { (context: WorkflowContext, pauses: [Int]) async throws -> Int in
+            XCTAssertThrowsError(try context.heartbeat(), "outside of a step")
+            return try await context.step("rows", timeout: .seconds(10), retry: .none) {
+                for seconds in pauses {
+                    try await context.pause(for: .seconds(seconds))
+                    try context.heartbeat()
+                }
+                return pauses.count
+            }
+        }
+        let cluster = TestCluster(registry: registry)
+        let run = try cluster.startRun("import", pauses)
+        cluster.run()
+        return (try cluster.outcome(run), cluster.clock.now)
+    }
+
+    func test_aStepWithHeartbeatsMayTakeLongerThanItsTimeout() throws {
+        let (outcome, end) = try run(pauses: "[9,9,9,9]")
+        XCTAssertEqual(outcome, "completed 4")
+        XCTAssertEqual(end, .seconds(36))
+    }
+
+    func test_theTimeoutCountsFromTheLastHeartbeat() throws {
+        let (outcome, end) = try run(pauses: "[9,4,60]")
+        XCTAssertTrue(outcome.contains("not finished within 10.0 seconds"), outcome)
+        XCTAssertEqual(end, .seconds(23))
+    }
+}

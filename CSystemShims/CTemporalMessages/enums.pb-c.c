@@ -1111,3 +1111,35 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__archival_state__descript
   temporal__api__enums__v1__archival_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__worker_status__enum_values_by_number[4] =
+{
+  { "WORKER_STATUS_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED", 0 },
+  { "WORKER_STATUS_RUNNING", "TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_RUNNING", 1 },
+  { "WORKER_STATUS_SHUTTING_DOWN", "TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_SHUTTING_DOWN", 2 },
+  { "WORKER_STATUS_SHUTDOWN", "TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_SHUTDOWN", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__worker_status__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__worker_status__enum_values_by_name[4] =
+{
+  { "WORKER_STATUS_RUNNING", 1 },
+  { "WORKER_STATUS_SHUTDOWN", 3 },
+  { "WORKER_STATUS_SHUTTING_DOWN", 2 },
+  { "WORKER_STATUS_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__worker_status__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.WorkerStatus",
+  "WorkerStatus",
+  "Temporal__Api__Enums__V1__WorkerStatus",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__worker_status__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__worker_status__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__worker_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

@@ -103,7 +103,7 @@ void   temporal__api__namespace__v1__namespace_config__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[4] =
 {
   {
     "eager_workflow_start",
@@ -141,16 +141,29 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_heartbeats",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, worker_heartbeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name[] = {
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
   1,   /* field[1] = sync_update */
+  3,   /* field[3] = worker_heartbeats */
 };
 static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -160,7 +173,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  3,
+  4,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   1,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

@@ -2467,6 +2467,276 @@ void   temporal__api__workflowservice__v1__shutdown_worker_response__free_unpack
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__init
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *
+       temporal__api__workflowservice__v1__record_worker_heartbeat_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__init
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *
+       temporal__api__workflowservice__v1__record_worker_heartbeat_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_workers_request__init
+                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListWorkersRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_workers_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_workers_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_workers_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListWorkersRequest *
+       temporal__api__workflowservice__v1__list_workers_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListWorkersRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workers_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_workers_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_workers_response__init
+                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListWorkersResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_workers_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_workers_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_workers_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListWorkersResponse *
+       temporal__api__workflowservice__v1__list_workers_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListWorkersResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_workers_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_workers_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workers_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__describe_worker_request__init
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__describe_worker_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__describe_worker_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__describe_worker_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *
+       temporal__api__workflowservice__v1__describe_worker_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__describe_worker_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__describe_worker_response__init
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__describe_worker_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__describe_worker_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__describe_worker_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *
+       temporal__api__workflowservice__v1__describe_worker_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_worker_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__describe_worker_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_worker_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__query_workflow_request__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest         *message)
 {
@@ -8480,7 +8750,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_que
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_query_task_completed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -8530,17 +8800,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_heartbeat",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest, worker_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__shutdown_worker_request__field_indices_by_name[] = {
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   3,   /* field[3] = reason */
   1,   /* field[1] = sticky_task_queue */
+  4,   /* field[4] = worker_heartbeat */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__shutdown_worker_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__descriptor =
 {
@@ -8550,7 +8833,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_wo
   "Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest),
-  4,
+  5,
   temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors,
   temporal__api__workflowservice__v1__shutdown_worker_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__shutdown_worker_request__number_ranges,
@@ -8573,6 +8856,306 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_wo
   temporal__api__workflowservice__v1__shutdown_worker_response__field_indices_by_name,
   0,  temporal__api__workflowservice__v1__shutdown_worker_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__shutdown_worker_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_heartbeat",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest, n_worker_heartbeat),
+    offsetof(Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest, worker_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__record_worker_heartbeat_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = worker_heartbeat */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__record_worker_heartbeat_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 3, 1 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RecordWorkerHeartbeatRequest",
+  "RecordWorkerHeartbeatRequest",
+  "Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest),
+  2,
+  temporal__api__workflowservice__v1__record_worker_heartbeat_request__field_descriptors,
+  temporal__api__workflowservice__v1__record_worker_heartbeat_request__field_indices_by_name,
+  2,  temporal__api__workflowservice__v1__record_worker_heartbeat_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__record_worker_heartbeat_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__record_worker_heartbeat_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__record_worker_heartbeat_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__record_worker_heartbeat_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RecordWorkerHeartbeatResponse",
+  "RecordWorkerHeartbeatResponse",
+  "Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse),
+  0,
+  temporal__api__workflowservice__v1__record_worker_heartbeat_response__field_descriptors,
+  temporal__api__workflowservice__v1__record_worker_heartbeat_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__record_worker_heartbeat_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__record_worker_heartbeat_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_workers_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "page_size",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersRequest, page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_workers_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = next_page_token */
+  1,   /* field[1] = page_size */
+  3,   /* field[3] = query */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_workers_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workers_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListWorkersRequest",
+  "ListWorkersRequest",
+  "Temporal__Api__Workflowservice__V1__ListWorkersRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListWorkersRequest),
+  4,
+  temporal__api__workflowservice__v1__list_workers_request__field_descriptors,
+  temporal__api__workflowservice__v1__list_workers_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_workers_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_workers_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_workers_response__field_descriptors[3] =
+{
+  {
+    "workers_info",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersResponse, n_workers_info),
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersResponse, workers_info),
+    &temporal__api__worker__v1__worker_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workers",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersResponse, n_workers),
+    offsetof(Temporal__Api__Workflowservice__V1__ListWorkersResponse, workers),
+    &temporal__api__worker__v1__worker_list_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_workers_response__field_indices_by_name[] = {
+  1,   /* field[1] = next_page_token */
+  2,   /* field[2] = workers */
+  0,   /* field[0] = workers_info */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_workers_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workers_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListWorkersResponse",
+  "ListWorkersResponse",
+  "Temporal__Api__Workflowservice__V1__ListWorkersResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListWorkersResponse),
+  3,
+  temporal__api__workflowservice__v1__list_workers_response__field_descriptors,
+  temporal__api__workflowservice__v1__list_workers_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_workers_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_workers_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_worker_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkerRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_instance_key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkerRequest, worker_instance_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_worker_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = worker_instance_key */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_worker_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_worker_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeWorkerRequest",
+  "DescribeWorkerRequest",
+  "Temporal__Api__Workflowservice__V1__DescribeWorkerRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeWorkerRequest),
+  2,
+  temporal__api__workflowservice__v1__describe_worker_request__field_descriptors,
+  temporal__api__workflowservice__v1__describe_worker_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_worker_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_worker_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_worker_response__field_descriptors[1] =
+{
+  {
+    "worker_info",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkerResponse, worker_info),
+    &temporal__api__worker__v1__worker_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_worker_response__field_indices_by_name[] = {
+  0,   /* field[0] = worker_info */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_worker_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_worker_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeWorkerResponse",
+  "DescribeWorkerResponse",
+  "Temporal__Api__Workflowservice__V1__DescribeWorkerResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeWorkerResponse),
+  1,
+  temporal__api__workflowservice__v1__describe_worker_response__field_descriptors,
+  temporal__api__workflowservice__v1__describe_worker_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_worker_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_worker_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_request__field_descriptors[4] =
@@ -10966,7 +11549,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[43] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[46] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -10995,6 +11578,9 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "CountWorkflowExecutions", &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor },
   { "RespondQueryTaskCompleted", &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor },
   { "ShutdownWorker", &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor, &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor },
+  { "RecordWorkerHeartbeat", &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor, &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor },
+  { "ListWorkers", &temporal__api__workflowservice__v1__list_workers_request__descriptor, &temporal__api__workflowservice__v1__list_workers_response__descriptor },
+  { "DescribeWorker", &temporal__api__workflowservice__v1__describe_worker_request__descriptor, &temporal__api__workflowservice__v1__describe_worker_response__descriptor },
   { "QueryWorkflow", &temporal__api__workflowservice__v1__query_workflow_request__descriptor, &temporal__api__workflowservice__v1__query_workflow_response__descriptor },
   { "DescribeWorkflowExecution", &temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor },
   { "DescribeTaskQueue", &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor, &temporal__api__workflowservice__v1__describe_task_queue_response__descriptor },
@@ -11013,30 +11599,33 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  38,        /* CountWorkers */
+  41,        /* CountWorkers */
   24,        /* CountWorkflowExecutions */
   2,        /* DescribeNamespace */
-  29,        /* DescribeTaskQueue */
-  28,        /* DescribeWorkflowExecution */
-  32,        /* ExecuteMultiOperation */
+  32,        /* DescribeTaskQueue */
+  29,        /* DescribeWorker */
+  31,        /* DescribeWorkflowExecution */
+  35,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
   3,        /* ListNamespaces */
+  28,        /* ListWorkers */
   23,        /* ListWorkflowExecutions */
-  39,        /* PauseActivity */
-  34,        /* PauseActivityExecution */
+  42,        /* PauseActivity */
+  37,        /* PauseActivityExecution */
   11,        /* PollActivityTaskQueue */
-  31,        /* PollWorkflowExecutionUpdate */
+  34,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  27,        /* QueryWorkflow */
+  30,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
+  27,        /* RecordWorkerHeartbeat */
   20,        /* RequestCancelWorkflowExecution */
-  41,        /* ResetActivity */
-  36,        /* ResetActivityExecution */
-  33,        /* ResetWorkflowExecution */
+  44,        /* ResetActivity */
+  39,        /* ResetActivityExecution */
+  36,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
@@ -11051,11 +11640,11 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   21,        /* SignalWorkflowExecution */
   4,        /* StartWorkflowExecution */
   22,        /* TerminateWorkflowExecution */
-  40,        /* UnpauseActivity */
-  35,        /* UnpauseActivityExecution */
-  37,        /* UpdateActivityExecutionOptions */
-  42,        /* UpdateActivityOptions */
-  30         /* UpdateWorkflowExecution */
+  43,        /* UnpauseActivity */
+  38,        /* UnpauseActivityExecution */
+  40,        /* UpdateActivityExecutionOptions */
+  45,        /* UpdateActivityOptions */
+  33         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -11064,7 +11653,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  43,
+  46,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -11284,13 +11873,37 @@ void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(Proto
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse_Closure closure,
+                                                                                   void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
+                                                                        const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
+                                                                        Temporal__Api__Workflowservice__V1__ListWorkersResponse_Closure closure,
+                                                                        void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__DescribeWorkerResponse_Closure closure,
+                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
                                                                           Temporal__Api__Workflowservice__V1__QueryWorkflowResponse_Closure closure,
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -11298,7 +11911,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -11306,7 +11919,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -11314,7 +11927,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -11322,7 +11935,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -11330,7 +11943,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -11338,7 +11951,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -11346,7 +11959,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -11354,7 +11967,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -11362,7 +11975,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -11370,7 +11983,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -11378,7 +11991,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -11386,7 +11999,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -11394,7 +12007,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -11402,7 +12015,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -11410,7 +12023,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -159,7 +159,8 @@ enum AccessRequirement: Equatable {
     private static func isOfWorkers(_ method: Substring) -> Bool {
         // Callers of an update wait for its end by a poll.
         method != "PollWorkflowExecutionUpdate"
-            && ["Poll", "Respond", "RecordActivity", "ShutdownWorker"].contains(where: method.hasPrefix)
+            && ["Poll", "Respond", "RecordActivity", "RecordWorkerHeartbeat", "ShutdownWorker"].contains(
+                where: method.hasPrefix)
     }
 
     /// `raftoral.VariableService` of `/raftoral.VariableService/Put`.

@@ -201,6 +201,12 @@ public struct NodeLimits: Sendable {
     public var pollMilliseconds: UInt64 = 60_000
     /// A worker whose own queue was not polled for this long has lost the runs in its cache.
     public var stickyQueueMilliseconds: UInt64 = 10_000
+    /// Workers whose last heartbeat the leader keeps, for lists of workers.
+    public var listedWorkerCountMax = 5_000
+    /// Of one such heartbeat.
+    public var workerHeartbeatByteCountMax = 8 << 10
+    /// A worker is listed for this long after its last heartbeat.
+    public var listedWorkerMilliseconds: UInt64 = 300_000
     /// Raft messages that wait for one peer's connection beyond which new ones are dropped (Raft sends them again).
     public var peerQueueByteCountMax = 32 << 20
     /// Streams of peers, beyond which only members get one.

@@ -1202,3 +1202,34 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum WorkerStatus: ProtobufEnum {
+        case unspecified
+        case running
+        case shuttingDown
+        case shutdown
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .running
+            case 2: self = .shuttingDown
+            case 3: self = .shutdown
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .running: 1
+            case .shuttingDown: 2
+            case .shutdown: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

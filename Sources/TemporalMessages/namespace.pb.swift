@@ -60,11 +60,13 @@ extension Temporal.NamespaceInfo {
         public var eagerWorkflowStart: Bool
         public var syncUpdate: Bool
         public var asyncUpdate: Bool
+        public var workerHeartbeats: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
+            self.workerHeartbeats = workerHeartbeats
         }
     }
 }
@@ -77,13 +79,15 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         self.init(
             eagerWorkflowStart: raw.pointee.eager_workflow_start != 0,
             syncUpdate: raw.pointee.sync_update != 0,
-            asyncUpdate: raw.pointee.async_update != 0)
+            asyncUpdate: raw.pointee.async_update != 0,
+            workerHeartbeats: raw.pointee.worker_heartbeats != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.eager_workflow_start = self.eagerWorkflowStart ? 1 : 0
         raw.pointee.sync_update = self.syncUpdate ? 1 : 0
         raw.pointee.async_update = self.asyncUpdate ? 1 : 0
+        raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
     }
 }
 

@@ -2523,12 +2523,14 @@ extension Temporal {
         public var stickyTaskQueue: String
         public var identity: String
         public var reason: String
+        public var workerHeartbeat: [UInt8]
 
-        public init(namespace: String = "", stickyTaskQueue: String = "", identity: String = "", reason: String = "") {
+        public init(namespace: String = "", stickyTaskQueue: String = "", identity: String = "", reason: String = "", workerHeartbeat: [UInt8] = []) {
             self.namespace = namespace
             self.stickyTaskQueue = stickyTaskQueue
             self.identity = identity
             self.reason = reason
+            self.workerHeartbeat = workerHeartbeat
         }
     }
 }
@@ -2551,7 +2553,8 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.namespace"),
             stickyTaskQueue: try FieldReader.text(raw.pointee.sticky_task_queue, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.sticky_task_queue"),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.identity"),
-            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.reason"))
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.reason"),
+            workerHeartbeat: FieldReader.bytes(raw.pointee.worker_heartbeat))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2559,6 +2562,7 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
         raw.pointee.sticky_task_queue = writer.text(self.stickyTaskQueue)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.worker_heartbeat = writer.bytes(self.workerHeartbeat)
     }
 }
 
@@ -2587,6 +2591,230 @@ extension Temporal.ShutdownWorkerResponse: ProtobufMessage {
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct RecordWorkerHeartbeatRequest: WireMessage {
+        public var namespace: String
+        public var workerHeartbeat: [[UInt8]]
+
+        public init(namespace: String = "", workerHeartbeat: [[UInt8]] = []) {
+            self.namespace = namespace
+            self.workerHeartbeat = workerHeartbeat
+        }
+    }
+}
+
+extension Temporal.RecordWorkerHeartbeatRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__record_worker_heartbeat_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RecordWorkerHeartbeatRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__record_worker_heartbeat_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RecordWorkerHeartbeatRequest.namespace"),
+            workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.n_worker_heartbeat = self.workerHeartbeat.count
+        raw.pointee.worker_heartbeat = writer.list(self.workerHeartbeat) { element in writer.bytes(element) }
+    }
+}
+
+extension Temporal {
+    public struct RecordWorkerHeartbeatResponse: WireMessage {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.RecordWorkerHeartbeatResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__record_worker_heartbeat_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RecordWorkerHeartbeatResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__record_worker_heartbeat_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct ListWorkersRequest: WireMessage {
+        public var namespace: String
+        public var pageSize: Int32
+        public var nextPageToken: [UInt8]
+        public var query: String
+
+        public init(namespace: String = "", pageSize: Int32 = 0, nextPageToken: [UInt8] = [], query: String = "") {
+            self.namespace = namespace
+            self.pageSize = pageSize
+            self.nextPageToken = nextPageToken
+            self.query = query
+        }
+    }
+}
+
+extension Temporal.ListWorkersRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListWorkersRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_workers_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListWorkersRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_workers_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ListWorkersRequest.namespace"),
+            pageSize: raw.pointee.page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListWorkersRequest.query"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.page_size = self.pageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.query = writer.text(self.query)
+    }
+}
+
+extension Temporal {
+    public struct ListWorkersResponse: WireMessage {
+        public var workersInfo: [Temporal.WorkerInfo]
+        public var nextPageToken: [UInt8]
+        public var workers: [Temporal.WorkerListInfo]
+
+        public init(workersInfo: [Temporal.WorkerInfo] = [], nextPageToken: [UInt8] = [], workers: [Temporal.WorkerListInfo] = []) {
+            self.workersInfo = workersInfo
+            self.nextPageToken = nextPageToken
+            self.workers = workers
+        }
+    }
+}
+
+extension Temporal.ListWorkersResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListWorkersResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_workers_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListWorkersResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_workers_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workersInfo: try FieldReader.list(raw.pointee.n_workers_info, raw.pointee.workers_info) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkersResponse.workers_info") },
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            workers: try FieldReader.list(raw.pointee.n_workers, raw.pointee.workers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkersResponse.workers") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_workers_info = self.workersInfo.count
+        raw.pointee.workers_info = writer.list(self.workersInfo) { element in writer.present(element) }
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.n_workers = self.workers.count
+        raw.pointee.workers = writer.list(self.workers) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct DescribeWorkerRequest: WireMessage {
+        public var namespace: String
+        public var workerInstanceKey: String
+
+        public init(namespace: String = "", workerInstanceKey: String = "") {
+            self.namespace = namespace
+            self.workerInstanceKey = workerInstanceKey
+        }
+    }
+}
+
+extension Temporal.DescribeWorkerRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DescribeWorkerRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__describe_worker_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DescribeWorkerRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__describe_worker_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DescribeWorkerRequest.namespace"),
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.DescribeWorkerRequest.worker_instance_key"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+    }
+}
+
+extension Temporal {
+    public struct DescribeWorkerResponse: WireMessage {
+        public var workerInfo: Temporal.WorkerInfo?
+
+        public init(workerInfo: Temporal.WorkerInfo? = nil) {
+            self.workerInfo = workerInfo
+        }
+    }
+}
+
+extension Temporal.DescribeWorkerResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DescribeWorkerResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__describe_worker_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DescribeWorkerResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__describe_worker_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workerInfo: try FieldReader.message(raw.pointee.worker_info))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.worker_info = writer.message(self.workerInfo)
     }
 }
 
@@ -4218,6 +4446,9 @@ public enum TemporalWorkflowServicePath {
     public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
     public static let respondQueryTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted"
     public static let shutdownWorker = "/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker"
+    public static let recordWorkerHeartbeat = "/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat"
+    public static let listWorkers = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkers"
+    public static let describeWorker = "/temporal.api.workflowservice.v1.WorkflowService/DescribeWorker"
     public static let queryWorkflow = "/temporal.api.workflowservice.v1.WorkflowService/QueryWorkflow"
     public static let describeWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkflowExecution"
     public static let describeTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue"

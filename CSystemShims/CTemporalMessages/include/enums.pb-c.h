@@ -328,6 +328,13 @@ typedef enum _Temporal__Api__Enums__V1__ArchivalState {
   TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_ENABLED = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE)
 } Temporal__Api__Enums__V1__ArchivalState;
+typedef enum _Temporal__Api__Enums__V1__WorkerStatus {
+  TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED = 0,
+  TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_RUNNING = 1,
+  TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_SHUTTING_DOWN = 2,
+  TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_SHUTDOWN = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__WORKER_STATUS)
+} Temporal__Api__Enums__V1__WorkerStatus;
 
 /* --- messages --- */
 
@@ -366,6 +373,7 @@ extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__pending_workfl
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__indexed_value_type__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__namespace_state__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__archival_state__descriptor;
+extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__worker_status__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -33,10 +33,11 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
   protobuf_c_boolean eager_workflow_start;
   protobuf_c_boolean sync_update;
   protobuf_c_boolean async_update;
+  protobuf_c_boolean worker_heartbeats;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__capabilities__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0 }
 
 
 struct  Temporal__Api__Namespace__V1__NamespaceInfo

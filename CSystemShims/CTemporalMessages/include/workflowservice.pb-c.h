@@ -24,6 +24,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "replication.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
+#include "worker.pb-c.h"
 #include "workflow.pb-c.h"
 
 typedef struct Temporal__Api__Workflowservice__V1__GetSystemInfoRequest Temporal__Api__Workflowservice__V1__GetSystemInfoRequest;
@@ -85,6 +86,12 @@ typedef struct Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequ
 typedef struct Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse;
+typedef struct Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest;
+typedef struct Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ListWorkersRequest Temporal__Api__Workflowservice__V1__ListWorkersRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ListWorkersResponse Temporal__Api__Workflowservice__V1__ListWorkersResponse;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkerRequest Temporal__Api__Workflowservice__V1__DescribeWorkerRequest;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkerResponse Temporal__Api__Workflowservice__V1__DescribeWorkerResponse;
 typedef struct Temporal__Api__Workflowservice__V1__QueryWorkflowRequest Temporal__Api__Workflowservice__V1__QueryWorkflowRequest;
 typedef struct Temporal__Api__Workflowservice__V1__QueryWorkflowResponse Temporal__Api__Workflowservice__V1__QueryWorkflowResponse;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest;
@@ -907,10 +914,11 @@ struct  Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest
   char *sticky_task_queue;
   char *identity;
   char *reason;
+  ProtobufCBinaryData worker_heartbeat;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SHUTDOWN_WORKER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__shutdown_worker_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse
@@ -920,6 +928,75 @@ struct  Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SHUTDOWN_WORKER_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__shutdown_worker_response__descriptor) \
      }
+
+
+struct  Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  size_t n_worker_heartbeat;
+  ProtobufCBinaryData *worker_heartbeat;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RECORD_WORKER_HEARTBEAT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListWorkersRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  int32_t page_size;
+  ProtobufCBinaryData next_page_token;
+  char *query;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_workers_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListWorkersResponse
+{
+  ProtobufCMessage base;
+  size_t n_workers_info;
+  Temporal__Api__Worker__V1__WorkerInfo **workers_info;
+  ProtobufCBinaryData next_page_token;
+  size_t n_workers;
+  Temporal__Api__Worker__V1__WorkerListInfo **workers;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKERS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_workers_response__descriptor) \
+    , 0,NULL, {0,NULL}, 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeWorkerRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *worker_instance_key;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_worker_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeWorkerResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Worker__V1__WorkerInfo *worker_info;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_worker_response__descriptor) \
+    , NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__QueryWorkflowRequest
@@ -2459,6 +2536,120 @@ Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *
 void   temporal__api__workflowservice__v1__shutdown_worker_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest methods */
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__init
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest         *message);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *
+       temporal__api__workflowservice__v1__record_worker_heartbeat_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse methods */
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__init
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse         *message);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__record_worker_heartbeat_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *
+       temporal__api__workflowservice__v1__record_worker_heartbeat_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__record_worker_heartbeat_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListWorkersRequest methods */
+void   temporal__api__workflowservice__v1__list_workers_request__init
+                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest         *message);
+size_t temporal__api__workflowservice__v1__list_workers_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message);
+size_t temporal__api__workflowservice__v1__list_workers_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_workers_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListWorkersRequest *
+       temporal__api__workflowservice__v1__list_workers_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_workers_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListWorkersResponse methods */
+void   temporal__api__workflowservice__v1__list_workers_response__init
+                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse         *message);
+size_t temporal__api__workflowservice__v1__list_workers_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message);
+size_t temporal__api__workflowservice__v1__list_workers_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_workers_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListWorkersResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListWorkersResponse *
+       temporal__api__workflowservice__v1__list_workers_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_workers_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DescribeWorkerRequest methods */
+void   temporal__api__workflowservice__v1__describe_worker_request__init
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest         *message);
+size_t temporal__api__workflowservice__v1__describe_worker_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message);
+size_t temporal__api__workflowservice__v1__describe_worker_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__describe_worker_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *
+       temporal__api__workflowservice__v1__describe_worker_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__describe_worker_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DescribeWorkerResponse methods */
+void   temporal__api__workflowservice__v1__describe_worker_response__init
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse         *message);
+size_t temporal__api__workflowservice__v1__describe_worker_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message);
+size_t temporal__api__workflowservice__v1__describe_worker_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__describe_worker_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *
+       temporal__api__workflowservice__v1__describe_worker_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__describe_worker_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__QueryWorkflowRequest methods */
 void   temporal__api__workflowservice__v1__query_workflow_request__init
                      (Temporal__Api__Workflowservice__V1__QueryWorkflowRequest         *message);
@@ -3252,6 +3443,24 @@ typedef void (*Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest_Closure
 typedef void (*Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListWorkersRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListWorkersRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListWorkersResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListWorkersResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeWorkerRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeWorkerResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeWorkerResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__QueryWorkflowRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *message,
                   void *closure_data);
@@ -3469,6 +3678,18 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                           const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
                           Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure closure,
                           void *closure_data);
+  void (*record_worker_heartbeat)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                  const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
+                                  Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse_Closure closure,
+                                  void *closure_data);
+  void (*list_workers)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                       const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
+                       Temporal__Api__Workflowservice__V1__ListWorkersResponse_Closure closure,
+                       void *closure_data);
+  void (*describe_worker)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                          const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
+                          Temporal__Api__Workflowservice__V1__DescribeWorkerResponse_Closure closure,
+                          void *closure_data);
   void (*query_workflow)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                          const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
                          Temporal__Api__Workflowservice__V1__QueryWorkflowResponse_Closure closure,
@@ -3568,6 +3789,9 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## count_workflow_executions,\
       function_prefix__ ## respond_query_task_completed,\
       function_prefix__ ## shutdown_worker,\
+      function_prefix__ ## record_worker_heartbeat,\
+      function_prefix__ ## list_workers,\
+      function_prefix__ ## describe_worker,\
       function_prefix__ ## query_workflow,\
       function_prefix__ ## describe_workflow_execution,\
       function_prefix__ ## describe_task_queue,\
@@ -3691,6 +3915,18 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure closure,
+                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatResponse_Closure closure,
+                                                                                   void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
+                                                                        const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
+                                                                        Temporal__Api__Workflowservice__V1__ListWorkersResponse_Closure closure,
+                                                                        void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__DescribeWorkerResponse_Closure closure,
                                                                            void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -3818,6 +4054,12 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__resp
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workers_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workers_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_worker_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_worker_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor;

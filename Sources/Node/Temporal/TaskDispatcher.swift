@@ -18,6 +18,7 @@ final class TaskDispatcher {
     var offered: [String: OfferedPoller] = [:]
     /// Of polls that come through other nodes, which ask again when the answer is lost, or the leader.
     var recentTasks = RecentTasks()
+    lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
 
     init(node: Node, group: RaftGroup) {

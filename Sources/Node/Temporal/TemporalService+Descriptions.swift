@@ -13,10 +13,9 @@ extension TemporalService {
     }
 
     func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {
-        guard check(request.namespace, call) else { return }
-        guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
-            let path = TemporalWorkflowServicePath.describeTaskQueue
-            return node.forwardToLeader(call, path, request.encoded(), in: group)
+        let path = TemporalWorkflowServicePath.describeTaskQueue
+        guard let dispatcher = leadingDispatcher(for: call, path, request, in: request.namespace) else {
+            return
         }
         let kind: TaskQueueKey.Kind = request.taskQueueType == .activity ? .activity : .workflow
         call.respond(dispatcher.description(of: TaskQueueKey(name: request.taskQueue?.name ?? "", kind: kind)))

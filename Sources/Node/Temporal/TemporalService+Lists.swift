@@ -91,7 +91,7 @@ extension TemporalService {
         return response
     }
 
-    private func filter(_ query: String, _ call: any ServiceCall) -> VisibilityFilter? {
+    func filter(_ query: String, _ call: any ServiceCall) -> VisibilityFilter? {
         do throws(VisibilityFilter.Malformed) {
             return try VisibilityFilter(query)
         } catch {

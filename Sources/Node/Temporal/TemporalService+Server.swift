@@ -39,7 +39,7 @@ extension TemporalService {
                 name: Self.namespace, state: .registered, description: "All workflows of this cluster.",
                 id: node.clusterID,
                 capabilities: Temporal.NamespaceInfo.Capabilities(
-                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true)),
+                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true)),
             config: Temporal.NamespaceConfig(
                 workflowExecutionRetentionTtl: Temporal.Duration(), historyArchivalState: .disabled,
                 visibilityArchivalState: .disabled),

@@ -34,10 +34,10 @@ extension TemporalService {
     }
 
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
-        guard check(request.namespace, call) else { return }
-        guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
-            return node.forwardToLeader(call, Path.shutdownWorker, request.encoded(), in: group)
+        guard let dispatcher = leadingDispatcher(for: call, Path.shutdownWorker, request, in: request.namespace) else {
+            return
         }
+        dispatcher.workers.remove(request.workerHeartbeat)
         if !request.stickyTaskQueue.isEmpty {
             dispatcher.abandon(TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow))
         }

@@ -33,6 +33,9 @@ protocol TemporalWorkflowServiceHandler {
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest)
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest)
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest)
+    func recordWorkerHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordWorkerHeartbeatRequest)
+    func listWorkers(_ call: any ServiceCall, _ request: Temporal.ListWorkersRequest)
+    func describeWorker(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerRequest)
     func queryWorkflow(_ call: any ServiceCall, _ request: Temporal.QueryWorkflowRequest)
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest)
     func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest)
@@ -80,6 +83,9 @@ extension TemporalWorkflowServiceHandler {
         server.unary(TemporalWorkflowServicePath.countWorkflowExecutions, Temporal.CountWorkflowExecutionsRequest.self) { self.countWorkflowExecutions($0, $1) }
         server.unary(TemporalWorkflowServicePath.respondQueryTaskCompleted, Temporal.RespondQueryTaskCompletedRequest.self) { self.respondQueryTaskCompleted($0, $1) }
         server.unary(TemporalWorkflowServicePath.shutdownWorker, Temporal.ShutdownWorkerRequest.self) { self.shutdownWorker($0, $1) }
+        server.unary(TemporalWorkflowServicePath.recordWorkerHeartbeat, Temporal.RecordWorkerHeartbeatRequest.self) { self.recordWorkerHeartbeat($0, $1) }
+        server.unary(TemporalWorkflowServicePath.listWorkers, Temporal.ListWorkersRequest.self) { self.listWorkers($0, $1) }
+        server.unary(TemporalWorkflowServicePath.describeWorker, Temporal.DescribeWorkerRequest.self) { self.describeWorker($0, $1) }
         server.unary(TemporalWorkflowServicePath.queryWorkflow, Temporal.QueryWorkflowRequest.self) { self.queryWorkflow($0, $1) }
         server.unary(TemporalWorkflowServicePath.describeWorkflowExecution, Temporal.DescribeWorkflowExecutionRequest.self) { self.describeWorkflowExecution($0, $1) }
         server.unary(TemporalWorkflowServicePath.describeTaskQueue, Temporal.DescribeTaskQueueRequest.self) { self.describeTaskQueue($0, $1) }

@@ -200,17 +200,19 @@ struct VisibilityFilter {
 
     // MARK: - Matching
 
-    func matches(_ info: Temporal.WorkflowExecutionInfo) -> Bool { Self.matches(root, info) }
+    func matches(_ info: Temporal.WorkflowExecutionInfo) -> Bool { Self.matches(root) { Self.values(of: $0, info) } }
 
-    private static func matches(_ node: Condition, _ info: Temporal.WorkflowExecutionInfo) -> Bool {
+    func matches(_ worker: Temporal.WorkerHeartbeat) -> Bool { Self.matches(root) { Self.values(of: $0, worker) } }
+
+    private static func matches(_ node: Condition, _ values: (String) -> [Value]) -> Bool {
         switch node {
         case .all: true
-        case .not(let node): !matches(node, info)
-        case .and(let one, let other): matches(one, info) && matches(other, info)
-        case .or(let one, let other): matches(one, info) || matches(other, info)
-        case .isNull(let name): values(of: name, info).isEmpty
+        case .not(let node): !matches(node, values)
+        case .and(let one, let other): matches(one, values) && matches(other, values)
+        case .or(let one, let other): matches(one, values) || matches(other, values)
+        case .isNull(let name): values(name).isEmpty
         case .compare(let name, let comparison, let asked):
-            values(of: name, info).contains { compare($0, comparison, asked.map { adapt($0, to: name) }) }
+            values(name).contains { compare($0, comparison, asked.map { adapt($0, to: name) }) }
         }
     }
 
@@ -229,7 +231,7 @@ struct VisibilityFilter {
         }
     }
 
-    private static let times = ["StartTime", "CloseTime", "ExecutionTime"]
+    private static let times = ["StartTime", "CloseTime", "ExecutionTime", "HeartbeatTime"]
 
     /// Times are compared as numbers.
     private static func adapt(_ value: Value, to name: String) -> Value {
@@ -237,10 +239,26 @@ struct VisibilityFilter {
         return .number(time.seconds)
     }
 
-    private static func values(of name: String, _ info: Temporal.WorkflowExecutionInfo) -> [Value] {
-        func time(_ stamp: Temporal.Timestamp?) -> [Value] {
-            stamp.map { [.number(Double($0.seconds) + Double($0.nanos) / 1e9)] } ?? []
+    private static func time(_ stamp: Temporal.Timestamp?) -> [Value] {
+        stamp.map { [.number(Double($0.seconds) + Double($0.nanos) / 1e9)] } ?? []
+    }
+
+    private static func values(of name: String, _ worker: Temporal.WorkerHeartbeat) -> [Value] {
+        switch name {
+        case "WorkerInstanceKey": [.text(worker.workerInstanceKey)]
+        case "WorkerIdentity": [.text(worker.workerIdentity)]
+        case "HostName": [.text(worker.hostInfo?.hostName ?? "")]
+        case "TaskQueue": [.text(worker.taskQueue)]
+        case "SdkName": [.text(worker.sdkName)]
+        case "SdkVersion": [.text(worker.sdkVersion)]
+        case "WorkerStatus": [.text(worker.status == .shuttingDown ? "ShuttingDown" : "Running")]
+        case "StartTime": time(worker.startTime)
+        case "HeartbeatTime": time(worker.heartbeatTime)
+        default: []
         }
+    }
+
+    private static func values(of name: String, _ info: Temporal.WorkflowExecutionInfo) -> [Value] {
         switch name {
         case "WorkflowId": return [.text(info.execution?.workflowID ?? "")]
         case "RunId": return [.text(info.execution?.runID ?? "")]
@@ -272,49 +290,5 @@ struct VisibilityFilter {
             values.append(value)
         }
         return values
-    }
-}
-
-/// A time like `2026-01-31T23:59:59.5Z` or with an offset (RFC 3339), as seconds since 1970.
-struct UTCTime {
-    let seconds: Double
-
-    init?(_ text: String) {
-        let bytes = Array(text.utf8)
-        func number(_ range: Range<Int>) -> Int? {
-            guard range.upperBound <= bytes.count else { return nil }
-            return bytes[range].reduce(0 as Int?) { sum, digit in
-                guard let sum, (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(digit) else { return nil }
-                return sum * 10 + Int(digit - UInt8(ascii: "0"))
-            }
-        }
-        guard let year = number(0..<4), let month = number(5..<7), let day = number(8..<10), (1...12).contains(month)
-        else {
-            return nil
-        }
-        // Days from the civil date, counted in years that begin in March.
-        let (shifted, moved) = month > 2 ? (year, month - 3) : (year - 1, month + 9)
-        let days = 365 * shifted + shifted / 4 - shifted / 100 + shifted / 400 + (153 * moved + 2) / 5 + day - 719_469
-        var seconds = Double(days) * 86_400
-        if bytes.count > 10 {
-            guard let hour = number(11..<13), let minute = number(14..<16), let second = number(17..<19) else {
-                return nil
-            }
-            seconds += Double(hour * 3_600 + minute * 60 + second)
-            var rest = bytes[19...]
-            if rest.first == UInt8(ascii: ".") {
-                let digits = rest.dropFirst().prefix { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }
-                seconds += Double("0." + String(decoding: digits, as: UTF8.self)) ?? 0
-                rest = rest.dropFirst(digits.count + 1)
-            }
-            if let sign = rest.first, sign == UInt8(ascii: "+") || sign == UInt8(ascii: "-") {
-                let start = rest.startIndex + 1
-                guard let hours = number(start..<start + 2), let minutes = number(start + 3..<start + 5) else {
-                    return nil
-                }
-                seconds -= (sign == UInt8(ascii: "-") ? -1 : 1) * Double(hours * 3_600 + minutes * 60)
-            }
-        }
-        self.seconds = seconds
     }
 }

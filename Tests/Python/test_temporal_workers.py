@@ -1,0 +1,45 @@
+"""Workers of the official SDK report themselves, and any node lists them."""
+
+import asyncio
+
+import pytest
+from nodes import PATIENCE, leader_and_followers
+from temporalio import activity
+from temporalio.api.workflowservice.v1 import DescribeWorkerRequest, ListWorkersRequest
+from temporalio.client import Client
+from temporalio.service import RPCError
+from temporalio.worker import Worker
+
+
+@activity.defn
+async def nothing():
+    pass
+
+
+def test_workers_are_listed_until_they_shut_down(processes):
+    _, (one, other) = leader_and_followers(processes.cluster(3))
+
+    async def body():
+        service = (await Client.connect(other.address)).workflow_service
+
+        async def listed(**request):
+            return await service.list_workers(ListWorkersRequest(namespace="default", **request))
+
+        async def worker(queue):
+            return Worker(await Client.connect(one.address), task_queue=queue, activities=[nothing], identity=f"of {queue}")
+
+        async with await worker("a"), await worker("b"):
+            while len((await listed()).workers) < 2:
+                await asyncio.sleep(0.1)
+            first = await listed(page_size=1)
+            second = await listed(page_size=1, next_page_token=first.next_page_token)
+            assert sorted(found.task_queue for found in [*first.workers, *second.workers]) == ["a", "b"]
+            assert not second.next_page_token
+            (found,) = (await listed(query="TaskQueue = 'b' AND StartTime > '2020-01-01T00:00:00Z'")).workers
+            assert found.worker_identity == "of b"
+            request = DescribeWorkerRequest(namespace="default", worker_instance_key=found.worker_instance_key)
+            assert (await service.describe_worker(request)).worker_info.worker_heartbeat.HasField("activity_task_slots_info")
+        with pytest.raises(RPCError, match="has sent no heartbeat lately"):
+            await service.describe_worker(request)
+
+    asyncio.run(asyncio.wait_for(body(), PATIENCE))

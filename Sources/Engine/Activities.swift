@@ -200,16 +200,17 @@ extension Execution {
     private func retry(
         activityAt place: Int, after failure: [UInt8], _ change: borrowing Change
     ) -> Temporal.RetryState {
-        let activity = state.activities[place]
+        var activity = state.activities[place]
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
-        let decision =
-            activity.isReset ? .after(milliseconds: 0) : activity.nextAttempt(after: failure, now: change.now)
+        // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
+        if activity.isReset { activity.attempt = 1 }
+        let decision = activity.nextAttempt(after: failure, now: change.now)
         guard case .after(let delay) = decision else { return decision.retryState }
         state.activities[place].attempt = activity.isReset ? 1 : activity.attempt + 1
         state.activities[place].isReset = false
         state.activities[place].startedIndex = 0
         state.activities[place].isQueued = false
-        state.activities[place].attemptMilliseconds = change.now + delay
+        state.activities[place].attemptMilliseconds = change.now + (activity.isReset ? 0 : delay)
         state.activities[place].endedMilliseconds = change.now
         state.activities[place].lastFailure = failure
         return .inProgress

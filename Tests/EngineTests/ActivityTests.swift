@@ -55,6 +55,18 @@ final class ActivityTests: XCTestCase {
         XCTAssertFalse(started.lastFailure.isEmpty)
     }
 
+    func test_aResetBeginsTheAttemptsAgainOnlyIfThePolicyAllowsARetry() {
+        for (attemptCountMax, open) in [(1, []), (2, [1])] as [(Int32, [Int32])] {
+            let bench = Bench()
+            bench.start()
+            bench.complete(bench.take(), .activity(retry: .init(maximumAttempts: attemptCountMax)))
+            let token = bench.takeActivity()
+            bench.apply(.resetActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
+            bench.end(token, .failed, failure: application())
+            XCTAssertEqual(bench.run.state.activities.map(\.attempt), open)
+        }
+    }
+
     func test_whatIsNotRetried() {
         let policy = Temporal.RetryPolicy(nonRetryableErrorTypes: ["Broke"])
         for failure in [application(final: true), application("Broke"), .init(failureInfo: .canceledFailureInfo([]))] {

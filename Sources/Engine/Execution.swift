@@ -161,7 +161,7 @@ public final class Execution {
         state.bufferedEvents = []
         bufferedByteCount = 0
         for place in state.updates.indices { state.updates[place].request = nil }
-        state.signalRequestIDs = []
+        state.signalRequestIDs = state.signalRequestIDs.suffix(Self.endedSignalCountMax)
         state.expiresMilliseconds = 0
     }
 

@@ -92,6 +92,8 @@ public final class ExecutionMachine {
         switch command {
         case .start(let start): return try apply(start, &change, otherRun)
         case .signal(let signal):
+            let found = try find(signal.request.workflowExecution)
+            if !found.isRunning, found.state.signalRequestIDs.contains(signal.request.requestID) { return .done }
             let run = try running(signal.request.workflowExecution)
             try requireSpace(change)
             return try update(run, &change) { run, change throws(ExecutionRejection) in

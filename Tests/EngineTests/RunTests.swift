@@ -8,6 +8,20 @@ import XCTest
 final class RunTests: XCTestCase {
     private let bench = Bench()
 
+    func test_aRepetitionOfOneOfTheLastSignalsSucceedsAfterTheEnd() {
+        let bench = Bench()
+        bench.start()
+        for number in 0...Execution.endedSignalCountMax { bench.signal("s", requestID: "\(number)") }
+        bench.complete(bench.take(), .done)
+        let events = bench.events
+        XCTAssertEqual(bench.signal("s", requestID: "1"), .done)
+        for requestID in ["0", "new", ""] {
+            XCTAssertEqual(
+                bench.signal("s", requestID: requestID), .refused(.notFound("workflow execution already completed")))
+        }
+        XCTAssertEqual(bench.events, events)
+    }
+
     func test_theIDOfARunningWorkflow() {
         XCTAssertEqual(bench.start(), .started(1, runID: "run-1", isNew: true))
         XCTAssertEqual(bench.start(), .started(1, runID: "run-1", isNew: true), "the same request")

@@ -14,30 +14,33 @@ declare -A own=(
     [Storage]="Base|Raft|CSQLite|CChecksum"
     [StorageTesting]="Base|Storage"
     [Transport]="Base|Telemetry|CNGHTTP2|COpenSSLShims|CZlib"
-    [Messages]="Base|Raft|Workflow|CProtobuf|CMessages"
-    [TemporalMessages]="Base|Messages|CProtobuf|CTemporalMessages"
-    [Engine]="Base|Workflow|Messages|TemporalMessages"
-    [Node]="Base|Telemetry|Raft|Workflow|Storage|Transport|Messages|TemporalMessages|Engine|CMessages"
+    [Protobuf]="Base|CProtobuf"
+    [Messages]="Base|Protobuf|Raft|Workflow|CProtobuf|CMessages"
+    [TemporalMessages]="Base|Protobuf|CProtobuf|CTemporalMessages"
+    [Engine]="Base|Workflow|Protobuf|TemporalMessages"
+    [Access]="Base|Transport"
+    [ClusterClient]="Base|Transport|Protobuf|Messages"
+    [Snapshots]="Base|Telemetry|Raft|Storage|Transport|Messages"
+    [Backup]="Base|Raft|Storage|Transport|Messages|Snapshots"
+    [Node]="Base|Telemetry|Raft|Workflow|Storage|Transport|Messages|TemporalMessages|Engine|Protobuf|Access|ClusterClient|Snapshots|Backup|CMessages"
     [Reactor]="Base|Telemetry|CUV|CUVShims|CMicroHTTPDShims"
-    [Raftoral]="Base|Telemetry|Raft|Workflow|Storage|Transport|Messages|Node|Reactor"
+    [Raftoral]="Base|Telemetry|Raft|Workflow|Storage|Transport|Protobuf|Messages|Access|ClusterClient|Snapshots|Node|Reactor"
     [Testing]="Base|Node|Reactor|Storage"
     [Tracing]="Workflow"
     [Lifecycle]=""
-    [Simulator]="Base|Raft|Workflow|Storage|StorageTesting|Transport|Messages|TemporalMessages|Engine|Node"
+    [Simulator]="Base|Raft|Workflow|Storage|StorageTesting|Transport|Messages|TemporalMessages|Engine|Protobuf|ClusterClient|Node"
     [SimulatorName]="Simulator"
     [SimulatorCommand]="Base|Simulator"
-    [CommandLine]="Base|Workflow|Storage|Transport|Messages|Node|Reactor"
+    [CommandLine]="Base|Workflow|Storage|Transport|Messages|ClusterClient|Node|Reactor"
 )
 declare -A others=(
     [Base]="Glibc"
-    [Telemetry]="Glibc|Synchronization"
+    [Telemetry]="Logging|Glibc|Synchronization"
     [Raft]="DequeModule"
-    [Workflow]="DequeModule|HeapModule|FoundationEssentials|Glibc"
+    [Workflow]="DequeModule|HeapModule|FoundationEssentials|Glibc|Synchronization"
     [Storage]="DequeModule|Glibc"
-    [StorageTesting]="-"
     [Transport]="DequeModule|HeapModule|Glibc"
-    [Messages]="Glibc"
-    [TemporalMessages]="-"
+    [Protobuf]="Glibc"
     [Engine]="DequeModule|HeapModule"
     [Node]="Logging|DequeModule"
     [Reactor]="DequeModule|HeapModule|Glibc|Synchronization"
@@ -46,17 +49,16 @@ declare -A others=(
     [Tracing]="Tracing"
     [Lifecycle]="Raftoral|ServiceLifecycle"
     [Simulator]="Logging|DequeModule|HeapModule|$libraries"
-    [SimulatorName]="-"
     [SimulatorCommand]="ArgumentParser|$libraries"
     [CommandLine]="Raftoral|ArgumentParser|Logging|$libraries"
 )
 # Calls of a C library stand in one module only.
-declare -A calls=([uv_]=Reactor [MHD_]=Reactor [nghttp2_]=Transport [protobuf_c_]=Messages [sqlite3_]=Storage)
+declare -A calls=([uv_]=Reactor [MHD_]=Reactor [nghttp2_]=Transport [protobuf_c_]=Protobuf [sqlite3_]=Storage)
 
 failed=0
 for module in "${!own[@]}"; do
     found=$(grep -rnE '^(@[_a-zA-Z()]+ )*((public|internal|private|package) )?import ' "Sources/$module" --include='*.swift' \
-        | grep -vE "import ((struct|class|enum|func|protocol|var|let|typealias) )?(Raftoral(${own[$module]:--})|${others[$module]})(\.|$| )" || true)
+        | grep -vE "import ((struct|class|enum|func|protocol|var|let|typealias) )?(Raftoral(${own[$module]:--})|${others[$module]:--})(\.|$| )" || true)
     if [ -n "$found" ]; then
         echo "$module may not import (docs/architecture.md, \"Targets\"):" >&2
         echo "$found" >&2
@@ -85,8 +87,8 @@ if [ -n "$traps" ]; then
     failed=1
 fi
 # Lines that others cause are held back by the RateLimitedLogger; PeerLinks has one for each peer.
-lines=$(grep -rnE 'logger\.(trace|debug|info|notice|warning|error|critical|log)\(' Sources/Node Sources/Transport Sources/Messages Sources/Reactor --include='*.swift' \
-    | grep -vE '^Sources/Node/(RateLimitedLogger|PeerLinks)\.swift:' || true)
+lines=$(grep -rnE 'logger\.(trace|debug|info|notice|warning|error|critical|log)\(' Sources/{Node,Snapshots,Backup,Access,Transport,Messages,Reactor} --include='*.swift' \
+    | grep -vE '^Sources/Node/PeerLinks\.swift:' || true)
 if [ -n "$lines" ]; then
     echo "log lines past the gate (use Node.log):" >&2
     echo "$lines" >&2

@@ -2,7 +2,7 @@
 # Makes a CA for trying TLS out, and certificates of it, in a folder (default .certs). Not for production: the CA's key
 # lies beside what it signed.
 #
-#   ca.pem ca.key             whom to believe
+#   ca.pem ca.key             the CA to trust
 #   node.pem node.key         a node's, for the names and addresses in NAMES (default: this machine's and localhost)
 #   peer-ca.pem peer.pem …    the same for --peer-tls-*: a CA for nodes alone
 #   client.pem client.key     a client's, with the common name CLIENT (default: client)

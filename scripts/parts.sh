@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034
-# For scripts that run several parts, go on when one fails, and print a table at the end.
+# For scripts that run several parts, continue when one fails, and print a table at the end.
 #   part NAME COMMAND…    runs it, and remembers how it ended and how long it took
 #   table                 prints the outcome of all parts; `failed` is 1 when one of them failed
 names=() outcomes=() seconds=()

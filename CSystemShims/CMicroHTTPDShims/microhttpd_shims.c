@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/// One connection. libmicrohttpd closes those that are silent; one that always says a little it would keep for ever.
+/// One connection. libmicrohttpd closes those that are silent; one that always says a little it would keep permanently.
 typedef struct caller {
     struct caller *previous;
     struct caller *next;

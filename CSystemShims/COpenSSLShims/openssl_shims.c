@@ -192,7 +192,7 @@ static int choose_context(SSL *session, int *alert, void *argument) {
     const char *asked = SSL_get_servername(session, TLSEXT_NAMETYPE_host_name);
     if (!asked || strcmp(asked, named->name) != 0) return SSL_TLSEXT_ERR_OK;
     SSL_set_SSL_CTX(session, named->other);
-    // The certificate and whom to trust come with the context; whether to ask does not.
+    // The certificate and the trusted CAs come with the context; whether to ask does not.
     SSL_set_verify(session, SSL_CTX_get_verify_mode(named->other), NULL);
     return SSL_TLSEXT_ERR_OK;
 }

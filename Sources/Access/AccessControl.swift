@@ -34,7 +34,7 @@ public final class AccessControl: @unchecked Sendable {
 
     public func update(_ rules: Rules) { lock.withLock { self.rules = rules } }
 
-    /// Nil: the call may go on.
+    /// Nil: the call may continue.
     public func refusal(of caller: Caller) -> GRPCStatus? {
         let rules = lock.withLock { self.rules }
         switch AccessRequirement(path: caller.path) {

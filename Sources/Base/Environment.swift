@@ -195,7 +195,7 @@ public struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
 public enum DiskShortage: Sendable {
     case bytes, inodes, quota
 
-    /// What is wrong with the disk, to go on from its name.
+    /// What is wrong with the disk, to continue from its name.
     public var text: String {
         switch self {
         case .bytes: "is full"

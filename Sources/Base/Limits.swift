@@ -64,7 +64,7 @@ public struct StateLimits: Sendable {
 public struct WireLimits: Sendable {
     public var messageByteCountMax = 4 << 20
     public var headerListByteCountMax = 16 << 10
-    /// A header block that goes on beyond this ends its connection. Up to here, and above `headerListByteCountMax`, it is
+    /// A header block that continues beyond this ends its connection. Up to here, and above `headerListByteCountMax`, it is
     /// a call that fails.
     public var headerBlockByteCountMax = 64 << 10
     public var concurrentStreamCountMax: UInt32 = 1024
@@ -89,7 +89,7 @@ public struct WireLimits: Sendable {
     public var resolvedNameCountMax = 4096
     /// Output that the system has not taken yet beyond which a connection writes and reads no more.
     public var outputHighWatermarkByteCount = 1 << 20
-    /// Output waiting in one stream beyond which its handler is told to stop writing, until half of it is gone.
+    /// Output waiting in one stream beyond which its handler is asked to stop writing, until half of it is gone.
     public var streamOutputHighWatermarkByteCount = 256 << 10
     /// Output waiting in one stream beyond which the call fails: its handler did not stop writing.
     public var streamOutputByteCountMax = 64 << 20
@@ -142,7 +142,7 @@ public struct NodeLimits: Sendable {
     public var imageBytesPerSecondMax: UInt64 = 64 << 20
     /// An image of another node's state store that is larger is not taken.
     public var imageByteCountMax: UInt64 = 256 << 30
-    /// An image goes after so long without a reader, and a follower that has not fetched anything for so long is told of
+    /// An image goes after so long without a reader, and a follower that has not fetched anything for so long is offered
     /// one again.
     public var imageIdleMilliseconds: UInt64 = 30_000
     /// Pieces of one image that are read, or wait for their turn, at the same time.
@@ -159,7 +159,7 @@ public struct NodeLimits: Sendable {
     /// One command. What is larger might fit into a call, but not into the message that takes it to the other nodes.
     public var commandByteCountMax = 3 << 20
     public var pendingReadCountMax = 65_536
-    /// From the proposal to its application; after this the caller is told that the outcome is unknown.
+    /// From the proposal to its application; after this the caller learns that the outcome is unknown.
     public var proposalTimeoutMilliseconds: UInt64 = 10_000
     public var voterCountMax = 5
     /// Silence after which the leader hands the runs of a node to others.
@@ -180,7 +180,7 @@ public struct NodeLimits: Sendable {
     public var storeEntryCount: UInt64 = 20_000
     public var storeByteCount: UInt64 = 16 << 20
     /// As `storeEntryCount`, if it is less, for entries that a start found in the log: who is killed again and again
-    /// while it applies them gets on all the same.
+    /// while it applies them advances all the same.
     public var replayedStoreEntryCount: UInt64 = 2_000
     /// Applied entries that the state store has not been handed, and bytes of them, beyond which commands and entries of
     /// the leader have to wait for it.
@@ -350,7 +350,7 @@ public struct ReactorLimits: Sendable {
     public var stepThreadCountMax = 64
     /// Workflow code that keeps the loop for this long is reported …
     public var blockedLoopMilliseconds: UInt64 = 1_000
-    /// … and again after each of these while it goes on.
+    /// … and again after each of these while it continues.
     public var blockedLoopReportMilliseconds: UInt64 = 10_000
     /// Calls from other threads fail after this time on a loop that was stopped and does not run again.
     public var stoppedLoopMilliseconds: UInt64 = 5_000
@@ -364,7 +364,7 @@ public struct ReactorLimits: Sendable {
     public init() {}
 }
 
-/// The HTTP/1.1 listener for operators. What exceeds its limits is closed or refused; the node goes on.
+/// The HTTP/1.1 listener for operators. What exceeds its limits is closed or refused; the node continues.
 public struct AdminLimits: Sendable {
     public var connectionCountMax: UInt32 = 64
     public var connectionCountPerAddressMax: UInt32 = 32

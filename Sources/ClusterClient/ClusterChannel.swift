@@ -230,7 +230,7 @@ public final class ClusterChannel {
         if let resolvedAt, now < resolvedAt + .milliseconds(limits.client.resolveMilliseconds) { return done() }
         resolvedAt = now
         var isAnswered = false
-        // A resolver may hang: then the names themselves are the peers, and whoever connects is told why.
+        // A resolver may hang: then the names themselves are the peers, and whoever connects gets the reason.
         let timer = environment.clock.schedule(after: .milliseconds(limits.client.attemptMilliseconds)) { [self] in
             guard !isAnswered else { return }
             isAnswered = true
@@ -335,7 +335,7 @@ private final class PendingCall {
         conclude()
     }
 
-    /// The caller waits no more: the node that was asked is told.
+    /// The caller waits no more: the node that was asked is notified.
     func cancel() {
         end(GRPCStatus(.cancelled, "the caller was cancelled"))
         timer?.cancel()
@@ -351,7 +351,7 @@ private final class PendingCall {
 
 extension Network {
     /// What all the names stand for now, each address once. A name that stands for one address stays itself, so that
-    /// errors tell it; so does one that cannot be resolved: whoever connects is told why. For each other address the name
+    /// errors tell it; so does one that cannot be resolved: whoever connects gets the reason. For each other address the name
     /// comes with it.
     func resolveAll(_ names: [HostPort], completion: @escaping ([HostPort], _ names: [HostPort: HostPort]) -> Void) {
         var found = [[HostPort]](repeating: [], count: names.count)

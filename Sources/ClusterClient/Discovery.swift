@@ -46,7 +46,7 @@ public final class Discovery {
     }
 
     /// Asks again, with growing pauses, until `isEnough`, the deadline, or the task is cancelled; returns the last round's answers.
-    /// `report` gets every answer that is new: a peer that keeps failing for the same reason is told once.
+    /// `report` gets every answer that is new: a peer that keeps failing for the same reason is reported once.
     public func ask(
         _ peers: [HostPort], until deadline: Nanoseconds, report: (Answer) -> Void = { _ in },
         isEnough: ([DiscoveredPeer]) -> Bool

@@ -15,7 +15,7 @@ struct TLSOptions: ParsableArguments {
     var tlsCA: String?
 }
 
-/// How a node proves who it is, and whom it lets in.
+/// How a node proves who it is, and which callers it accepts.
 struct SecurityOptions: ParsableArguments {
     @OptionGroup var own: TLSOptions
 
@@ -56,7 +56,7 @@ struct SecurityOptions: ParsableArguments {
 
 extension TLSClientAuthentication: ExpressibleByArgument {}
 
-/// How a client command proves who it is, and whom it believes.
+/// How a client command proves who it is, and which CAs it trusts.
 struct ClientSecurityOptions: ParsableArguments {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
     var tls = false

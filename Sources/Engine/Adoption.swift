@@ -4,7 +4,7 @@ import RaftoralWorkflow
 
 // Runs of functions that began when another machine kept them. Their histories are made of what is known of them.
 extension ExecutionMachine {
-    /// From now on runs of functions begin here. `given`: runs that the other machine has had. Runtimes go on with the same objects.
+    /// From now on runs of functions begin here. `given`: runs that the other machine has had. Runtimes continue with the same objects.
     public func adopt(
         _ given: [WorkflowRun], _ context: ApplyContext, _ limits: WorkflowLimits, otherByteCount: Int = 0
     ) -> [ExecutionEffect] {
@@ -58,7 +58,7 @@ extension Execution {
             }
         }
         if function.status.isEnded { end(as: function) }
-        // Whoever holds the run goes on with it.
+        // Whoever holds the run continues with it.
         function.hasHistory = true
         self.function = function
         functionEffects = []

@@ -41,7 +41,7 @@ extension ExecutionMachine {
         }
     }
 
-    /// A run that has been reset goes on under another index.
+    /// A run that has been reset continues under another index.
     private func successorByReset(_ index: LogIndex) -> Execution? {
         var run = runs[index]
         while let next = run?.state.resetRun, next > 0 { run = runs[next] }
@@ -114,7 +114,7 @@ extension ExecutionMachine {
     /// How the server calls itself in histories, as workers know it.
     static let identity = "history-service"
 
-    /// The run that goes on with the chain in which `execution` is.
+    /// The run that continues with the chain in which `execution` is.
     private func current(_ execution: Temporal.WorkflowExecution?) -> Execution? {
         guard let execution, let newest = run(workflowID: execution.workflowID) else { return nil }
         if execution.runID.isEmpty || newest.state.firstRunID == execution.runID { return newest }

@@ -40,7 +40,7 @@ public struct EventLog: Equatable, Sendable {
         ends.append(bytes.count)
     }
 
-    /// Nothing more comes: gives back what was kept for it.
+    /// Nothing more comes: releases what was kept for it.
     mutating func trim() {
         guard bytes.capacity > bytes.count + 512 else { return }
         bytes = bytes.withUnsafeBufferPointer { Array($0) }

@@ -7,7 +7,7 @@ public struct EngineInjectedBugs: Sendable {
     public var closesOverUnseenEvents = false
     /// A signal that is sent again counts again.
     public var forgetsSignals = false
-    /// Earlier owners of a function's run may go on.
+    /// Earlier owners of a function's run may continue.
     public var ignoresEpochs = false
 
     public init() {}

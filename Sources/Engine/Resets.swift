@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// Resets: a new run goes on from an earlier workflow task of another one, with the signals and updates that came after it.
+// Resets: a new run continues from an earlier workflow task of another one, with the signals and updates that came after it.
 extension ExecutionMachine {
     func apply(
         _ reset: ExecutionCommand.Reset, _ change: inout Change

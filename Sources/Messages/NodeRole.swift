@@ -6,7 +6,7 @@ public enum NodeRole: UInt32, Sendable, CaseIterable {
     case learner = 3
 }
 
-/// What the disk of a node can do at present, as its peers are told with every message.
+/// What the disk of a node can do at present, as its peers learn with every message.
 public enum DiskCondition: UInt32, Sendable, CaseIterable {
     case inOrder = 0
     /// Writes take seconds.

@@ -1,6 +1,6 @@
 import RaftoralWorkflow
 
-/// What a caller is told once the turn has come to it.
+/// What a caller is reported once the turn has come to it.
 enum CallerAnswer {
     case command(PendingProposals.Completion, Result<AppliedResult, CommandError>)
     case read(PendingReads.Completion, Result<Void, CommandError>)

@@ -7,7 +7,7 @@ import RaftoralStorage
 /// image that took long to copy, or after a short absence.
 ///
 /// The core takes no part in it. A leader may send any committed entries at any time, and each acknowledgement brings the
-/// member nearer to what the core has in memory, from where the core goes on. As long as a member catches up, the
+/// member nearer to what the core has in memory, from where the core continues. As long as a member catches up, the
 /// segments with what it lacks stay on the disk (`DurableLog.retain`). Confined to the loop.
 final class CatchUpSender {
     struct Receiver: Hashable, Comparable {
@@ -20,7 +20,7 @@ final class CatchUpSender {
     }
 
     final class Transfer {
-        /// The member has everything up to here, or will have with the image that it was told of.
+        /// The member has everything up to here, or will have with the image that was offered to it.
         var start: LogIndex
         var awaitsImage: Bool
         /// The last entry that was sent, and where the next ones are.
@@ -58,7 +58,7 @@ final class CatchUpSender {
 
     // MARK: - Who catches up
 
-    /// Whether a member that has everything up to `index` can go on from this node's disk and memory.
+    /// Whether a member that has everything up to `index` can continue from this node's disk and memory.
     func canServe(_ group: RaftGroup, after index: LogIndex) -> Bool {
         if index + 1 >= group.log.firstIndex { return true }
         guard index >= unreadable[group.id] ?? 0, let readable = node.durableLog.readableEntries(of: group.id)
@@ -77,7 +77,7 @@ final class CatchUpSender {
         return true
     }
 
-    /// The member will need the log after the image. It may still take an earlier one that it was told of.
+    /// The member will need the log after the image. It may still take an earlier one that was offered to it.
     func sentImage(to peer: NodeID, _ group: GroupID, index: LogIndex) {
         let receiver = Receiver(group: group, node: peer)
         if let transfer = transfers[receiver], transfer.awaitsImage {

@@ -3,19 +3,19 @@ import RaftoralBase
 import RaftoralRaft
 import RaftoralWorkflow
 
-/// What was told to the log of events about the cluster, so that each change is told once.
+/// What was written to the log of events about the cluster, so that each change is reported once.
 struct ClusterWatch {
     /// The last known leader of each group.
     fileprivate var leaders = FlatMap<GroupID, NodeID>()
     fileprivate var leaderlessSince = FlatMap<GroupID, Nanoseconds>()
-    /// Groups of which it was told that they have no leader.
+    /// Groups that were reported to have no leader.
     fileprivate var leaderless: Set<GroupID> = []
-    /// Members of which it was told that they do not answer.
+    /// Members that were reported not to answer.
     fileprivate var silent: Set<NodeID> = []
 }
 
 extension Node {
-    /// Called a few times a second: compares what is with what was told last.
+    /// Called a few times a second: compares what is with what was reported last.
     func watchCluster(_ now: Nanoseconds) {
         guard phase == .running else { return }
         for group in groups { watchLeader(of: group, now) }
@@ -73,7 +73,7 @@ extension Node {
         ]
     }
 
-    /// What ended longer ago was told by an earlier life.
+    /// What ended longer ago was reported by an earlier life.
     private static var newsMilliseconds: Int64 { 60_000 }
 
     /// A run has ended: its owner tells of a failure.

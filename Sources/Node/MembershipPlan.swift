@@ -51,7 +51,7 @@ struct MembershipPlan {
         configuration.learners.sorted().first { caughtUp.contains($0) && wanted.contains($0) }
     }
 
-    /// A learner goes at once. A voter goes when those that stay can go on without it; the place of one that is full of
+    /// A learner goes at once. A voter goes when those that stay can continue without it; the place of one that is full of
     /// voters goes to a learner in the same step, so that there is never one voter fewer.
     private var removal: Step? {
         if let learner = configuration.learners.sorted().first(where: removed.contains) {

@@ -4,12 +4,12 @@ import RaftoralRaft
 import RaftoralMessages
 import RaftoralWorkflow
 
-// A full disk refuses commands and lets reads go on; a slow one makes everybody wait who waits for its node. Neither
-// should lead while somebody else can. Both are told to the peers with every message, and end by themselves.
+// A full disk refuses commands and lets reads continue; a slow one makes everybody wait who waits for its node. Neither
+// should lead while somebody else can. Both are sent to the peers with every message, and end by themselves.
 
 /// What a node knows of its own disk and of those of its peers.
 struct DiskWatch {
-    /// Of the present node, as it was told to the log of events last.
+    /// Of the present node, as it was written to the log of events last.
     fileprivate var reported = DiskCondition.inOrder
     /// When the last slow write ended.
     fileprivate var lastSlowWrite: Nanoseconds?
@@ -130,8 +130,8 @@ extension Node {
         return 2 * (voters.count - full.count) > voters.count ? nil : full.min()
     }
 
-    /// What the peers are told: a leader without a majority that has room takes no commands either. Only a disk's own
-    /// condition counts towards majorities: two leaders that hear of each other's would otherwise wait for ever.
+    /// What the peers learn: a leader without a majority that has room takes no commands either. Only a disk's own
+    /// condition counts towards majorities: two leaders that hear of each other's would otherwise wait indefinitely.
     func toldDiskCondition(_ now: Nanoseconds) -> DiskCondition {
         let own = diskCondition(now)
         guard own == .inOrder, !disk.peers.isEmpty else { return own }

@@ -61,7 +61,7 @@ extension Node {
             removed: removedNodeIDs)
     }
 
-    /// With this node itself when it was told so: its own copy of the directory may never hear of it.
+    /// With this node itself when a member said so: its own copy of the directory may never hear of it.
     private var removedNodeIDs: [NodeID] { membership.state.removedNodeIDs + (isToldToHandOver ? [id] : []) }
 
     func plan(for group: RaftGroup, now: Nanoseconds) -> MembershipPlan {
@@ -121,9 +121,9 @@ extension Node {
         }
     }
 
-    /// The groups go on counting a removed node until their configurations are without it: in a cluster of two nothing
+    /// The groups continue counting a removed node until their configurations are without it: in a cluster of two nothing
     /// could ever be committed again if it stopped before. Then it stays for a moment, to tell what was committed last.
-    /// It may never hear that it is out; so it does not wait for that for ever once no leader speaks to it.
+    /// It may never hear that it is out; so it does not wait for that indefinitely once no leader speaks to it.
     private func isReleased(_ now: Nanoseconds) -> Bool {
         let isMember = groups.contains { $0.members.contains(id) }
         if groups.contains(where: { $0.isLeader || $0.leader != .none && $0.members.contains(id) }) {
@@ -180,7 +180,7 @@ extension Node {
 
     private func forgetFormerMembers(_ now: Nanoseconds) {
         links.retain(idleFor: .milliseconds(limits.node.ownerFailureMilliseconds)) { isMember($0) }
-        // Nearly always there is nobody to forget, and looking for whom is cheaper than making the tables anew.
+        // Nearly always there is nobody to forget, and searching is cheaper than making the tables anew.
         for (node, _) in lastHeard where !isMember(node) { lastHeard[node] = nil }
         for (node, _) in disk.peers where !isMember(node) {
             disk.peers[node] = nil
@@ -245,7 +245,7 @@ extension Node {
 }
 
 extension RaftGroup {
-    /// Whether the node can go on from this leader's log, and lacks little of it: as a voter it holds nobody up.
+    /// Whether the node can continue from this leader's log, and lacks little of it: as a voter it holds nobody up.
     func isCaughtUp(_ node: NodeID, limits: NodeLimits) -> Bool {
         guard let progress = progress(of: node), progress.recentActive, progress.match > 0,
             progress.match + limits.caughtUpEntryCount >= core.lastIndex

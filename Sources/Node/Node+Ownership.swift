@@ -135,7 +135,7 @@ extension Node {
             case .success(.undecodable(let reason)): completion(.failed(.outcomeUnknown(reason)))
             case .success(.membership), .success(.execution):
                 completion(.failed(.outcomeUnknown("answered by another machine")))
-            // It would be too large the next time, too: the run must not try for ever.
+            // It would be too large the next time, too: the run must not try indefinitely.
             case .failure(.tooLarge(let reason)): completion(.applied(.refused(.invalid(reason))))
             case .failure(let failure): completion(.failed(failure))
             }

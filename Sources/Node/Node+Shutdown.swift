@@ -25,7 +25,7 @@ extension Node {
         for (_, stream) in inboundStreams {
             stream.finish(GRPCStatus(code: .unavailable, message: "node \(id) is shutting down"))
         }
-        // The answers of the last calls are still on their way, and peers are told of the end; who does not listen
+        // The answers of the last calls are still on their way, and peers learn of the end; who does not listen
         // any more is not waited for long.
         let farewell = min(deadline, environment.clock.now + .milliseconds(limits.node.farewellMilliseconds))
         await wait(until: deadline) { [unowned self] in

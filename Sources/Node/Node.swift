@@ -397,7 +397,7 @@ public final class Node {
     func send(_ message: Message, of group: GroupID) {
         guard phase != .stopped else { return }
         guard let address = address(of: message.to) else {
-            // Unreported, a snapshot would count as under way for ever.
+            // Unreported, a snapshot would count as under way indefinitely.
             if message.kind == .snapshot { groups[group]?.core.reportSnapshot(message.to, succeeded: false) }
             return
         }

@@ -15,7 +15,7 @@ public struct NodeConfiguration: Sendable {
     public var nodeID: NodeID?
     /// Start a new cluster when the data directory holds none.
     public var bootstrap: Bool
-    /// Whom to ask when joining.
+    /// The nodes to ask when joining.
     public var peers: [HostPort]
     /// A directory of this node alone.
     public var dataDirectory: String

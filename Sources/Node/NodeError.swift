@@ -18,7 +18,7 @@ public enum NodeError: Error, Sendable {
     case cannotRestore(group: GroupID, reason: String)
     /// The data is damaged, and cannot be fetched again from the cluster. Nothing was dropped.
     case cannotRepair(reason: String)
-    /// The data directory holds nothing that a cluster could go on from. Nothing was changed.
+    /// The data directory holds nothing that a cluster could continue from. Nothing was changed.
     case cannotRecover(directory: String, reason: String)
     /// Nothing was made of a backup.
     case cannotUseBackup(file: String, reason: String)

@@ -6,11 +6,11 @@ import RaftoralWorkflow
 struct OwnerLosses {
     private struct Losses {
         var count = 0
-        /// Since the last one nobody was told that the run stays where it is.
+        /// Since the last one it was not reported that the run stays where it is.
         var isNew = true
     }
 
-    /// Runs that go on are taken out.
+    /// Runs that continue are taken out.
     private var byRun: [RunID: Losses] = [:]
 
     var count: Int { byRun.count }

@@ -22,7 +22,7 @@ final class PeerAdmission {
     private var probeCount: UInt64 = 0
     /// Members that are being asked about this node.
     private var asked: Set<NodeID> = []
-    /// Versions of `instances` that were told, by member, and saved.
+    /// Versions of `instances` that were sent, by member, and saved.
     private var reported = FlatMap<NodeID, UInt64>()
     private var reportAt: Nanoseconds = 0
     private var savedVersion: UInt64 = 0

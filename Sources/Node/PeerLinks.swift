@@ -33,7 +33,7 @@ package final class PeerLinks {
         random = SeededRandom(seed: environment.randomSeed ^ 0x5EED_0F11)
     }
 
-    /// `disk`: what the peer is told of this node's disk. `clockMilliseconds`: of the time; 0: nothing.
+    /// `disk`: what the peer learns of this node's disk. `clockMilliseconds`: of the time; 0: nothing.
     package func send(
         _ message: Message, group: GroupID, to peer: NodeID, at address: HostPort, disk: DiskCondition = .inOrder,
         clockMilliseconds: Int64 = 0, diskProblem: String = ""

@@ -17,7 +17,7 @@ struct PendingProposals {
         let expires: Nanoseconds
         /// 0: not handed to Raft since the leader last changed.
         var proposedAt: Nanoseconds = 0
-        /// Nil when it is done: its place stays until it comes to the front.
+        /// Nil when it is done: its place stays until it reaches the front.
         var completion: Completion?
 
         init(

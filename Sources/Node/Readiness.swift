@@ -24,7 +24,7 @@ final class Readiness {
             if group.leader == .none { return "group \(group.id) has no leader" }
             return caughtUp.contains(group.id) ? nil : "group \(group.id) has not caught up"
         }
-        // Others go on and this node cannot follow. When all are full, its reads are as good as theirs.
+        // Others continue and this node cannot follow. When all are full, its reads are as good as theirs.
         let isLeftBehind =
             node.isDiskFull
             && node.groups.contains { !$0.isLeader && $0.leader != .none && node.disk.peers[$0.leader] == nil }

@@ -11,7 +11,7 @@ public enum FieldReader {
         _ bytes: UnsafeRawBufferPointer
     ) throws(DecodingFailure) -> Value {
         let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: budget(for: bytes))
-        defer { arena.giveBack() }
+        defer { arena.release() }
         var allocator = ProtobufCAllocator(arena)
         guard let raw = Value.unpack(&allocator, bytes.assumingMemoryBound(to: UInt8.self)) else {
             throw unreadable(Value.protobufName, bytes, arena)

@@ -19,7 +19,7 @@ public struct FieldWriter {
     @inlinable
     public static func encode<Value: ProtobufMapped>(_ value: Value) -> [UInt8] {
         let writer = FieldWriter(arena: .take(budget: .max))
-        defer { writer.arena.giveBack() }
+        defer { writer.arena.release() }
         return writer.packed(writer.present(value))
     }
 
@@ -27,7 +27,7 @@ public struct FieldWriter {
     @inlinable
     public static func append<Value: ProtobufMapped>(_ value: Value, asField field: UInt64, to bytes: inout [UInt8]) {
         let writer = FieldWriter(arena: .take(budget: .max))
-        defer { writer.arena.giveBack() }
+        defer { writer.arena.release() }
         writer.append(writer.present(value), field, &bytes)
     }
 

@@ -120,7 +120,7 @@ extension ProtobufArena {
 }
 
 extension UnsafeMutablePointer<ProtobufArena> {
-    /// This thread's arena, empty, until `giveBack`.
+    /// This thread's arena, empty, until `release`.
     @usableFromInline
     static func take(budget: Int) -> Self {
         let arena = ProtobufArena.taken()
@@ -131,7 +131,7 @@ extension UnsafeMutablePointer<ProtobufArena> {
 
     /// All memory taken from it is gone afterwards.
     @usableFromInline
-    func giveBack() { ProtobufArena.release(self) }
+    func release() { ProtobufArena.release(self) }
 }
 
 extension ProtobufCAllocator {

@@ -97,7 +97,7 @@ package struct Progress: Sendable {
     package mutating func sentCommit(_ index: LogIndex) { sentCommit = index }
 
     /// Whether telling the follower this commit index can make it commit more: it cannot commit beyond the entries
-    /// sent, and what was told once need not be told again.
+    /// sent, and what was sent once need not be sent again.
     package func canBumpCommit(_ index: LogIndex) -> Bool { index > sentCommit && sentCommit < next - 1 }
 
     package mutating func pauseFlow() { isFlowPaused = true }

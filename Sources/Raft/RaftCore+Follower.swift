@@ -78,7 +78,7 @@ extension RaftCore {
         }
     }
 
-    /// Tells the leader where to go on: no entry behind the hint can match, as its term there is above the one that
+    /// Tells the leader where to continue: no entry behind the hint can match, as its term there is above the one that
     /// the leader has at this place.
     private mutating func rejectAppend(_ message: Message) {
         emit(

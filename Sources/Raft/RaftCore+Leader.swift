@@ -134,7 +134,7 @@ extension RaftCore {
         case .probe:
             members.progress[member].becomeReplicate()
         case .snapshot:
-            // Whichever snapshot it was: if the log can go on from here, it does.
+            // Whichever snapshot it was: if the log can continue from here, it does.
             if members.progress[member].match + 1 >= log.firstIndex {
                 emit(.recoveredFromSnapshot(progressStatus(member)))
                 members.progress[member].becomeProbe()

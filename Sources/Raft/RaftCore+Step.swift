@@ -114,7 +114,7 @@ extension RaftCore {
                 reportLowerTerm(message)
             }
         case .preVote:
-            // Dropped, it could leave a candidate with a higher term but a shorter log waiting for ever.
+            // Dropped, it could leave a candidate with a higher term but a shorter log waiting indefinitely.
             rejectVote(message)
         case .storageAppendResponse:
             // The entries may have been replaced in a later term and written again; a snapshot is good in any term.

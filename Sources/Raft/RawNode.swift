@@ -8,7 +8,7 @@ public final class RawNode {
     // observer, does not call back.
     @exclusivity(unchecked) package private(set) var core: RaftCore
 
-    /// `observer` is told what the core decides, for logs; it must not call back.
+    /// `observer` receives what the core decides, for logs; it must not call back.
     public init(
         _ configuration: RaftConfiguration, storage: some RaftStorage, observer: ((RaftEvent) -> Void)? = nil
     ) throws(RaftError) {
@@ -101,7 +101,7 @@ public final class RawNode {
         try? core.step(Message(kind: .snapshotStatus, from: peer, reject: !succeeded))
     }
 
-    /// A follower forgets its leader, of whose death it was told, so that it may vote at once. Nothing happens on
+    /// A follower forgets its leader, which is reported to be down, so that it may vote at once. Nothing happens on
     /// others, nor with lease-based reads.
     public func forgetLeader() throws(RaftError) { try core.step(Message(kind: .forgetLeader)) }
 

@@ -40,7 +40,7 @@ public final class LoopThread: Sendable {
 
     /// Stops the loop, closes it, and waits for the end of its thread. Shut nodes and servers on it down before: what is
     /// still open is cut, and calls under way fail. On the loop itself this does not wait: what waited there could not
-    /// go on.
+    /// continue.
     public func end() async {
         loop.stop()
         if loop.isOnLoop { return }

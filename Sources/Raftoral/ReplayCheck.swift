@@ -1,7 +1,7 @@
 import RaftoralMessages
 import RaftoralWorkflow
 
-/// Which runs could not go on with other code.
+/// Which runs could not continue with other code.
 public struct ReplayReport: Sendable {
     public struct Divergence: Sendable, CustomStringConvertible {
         public var workflowID: String

@@ -218,7 +218,7 @@ public final class Security {
         }
     }
 
-    /// Looks at the files now, as on SIGHUP. What cannot be used is told and changes nothing.
+    /// Looks at the files now, as on SIGHUP. What cannot be used is logged and changes nothing.
     public func tick() {
         guard !isLooking else {
             mustLookAgain = true

@@ -15,7 +15,7 @@ struct SignsOfLife: Sendable {
     let security: SecurityFiles
     let limits: Limits
 
-    /// Tells the other members that this node lives, as long as `isNeeded`, but not for ever: a loop that never goes on is
+    /// Tells the other members that this node lives, as long as `isNeeded`, but not permanently: a loop that never continues is
     /// a lost node. Returns once all is closed.
     func send(while isNeeded: @escaping @Sendable () -> Bool) async {
         guard !members.others(than: node).isEmpty else { return }

@@ -18,7 +18,7 @@ public enum WorkflowRunError<Failure: Error>: Error {
     case ended(WorkflowStatus, failure: String)
     /// The run refused an update, with an error of another type.
     case refused(String)
-    /// The call failed; the run goes on.
+    /// The call failed; the run continues.
     case call(WorkflowCallError)
 }
 
@@ -75,7 +75,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
 
     public var workflowID: String { handle.workflowID }
 
-    /// Waits until the run ends. Gives up after `timeout`; the run goes on.
+    /// Waits until the run ends. Gives up after `timeout`; the run continues.
     public func result(timeout: Duration? = nil) async throws(WorkflowRunError<W.Failure>) -> W.Output {
         let request = GetWorkflowResultRequest(workflowID: handle.workflowID, runID: handle.runID)
         let answer: GetWorkflowResultResponse

@@ -148,7 +148,7 @@ public struct WorkflowHandle<Output: Decodable & Sendable>: Sendable {
     }
 
     /// Waits until the run ends, wherever it is executed. Gives up after `timeout` (`DEADLINE_EXCEEDED`) and when the
-    /// task is cancelled (`CANCELLED`); the run goes on in either case.
+    /// task is cancelled (`CANCELLED`); the run continues in either case.
     public func result(timeout: Duration? = nil) async throws(WorkflowCallError) -> Output {
         let request = GetWorkflowResultRequest(workflowID: workflowID, runID: runID)
         let answer = try await client.workflowResult(request, timeout: timeout)

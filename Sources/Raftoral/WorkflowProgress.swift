@@ -3,7 +3,7 @@ import RaftoralMessages
 import RaftoralTransport
 import RaftoralWorkflow
 
-/// What a run reports while it goes on: `for try await progress in run.progress`.
+/// What a run reports while it continues: `for try await progress in run.progress`.
 public struct WorkflowProgress<W: Workflow>: AsyncSequence, Sendable {
     public typealias Element = W.Progress
     public typealias Failure = WorkflowCallError

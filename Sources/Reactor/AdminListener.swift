@@ -90,7 +90,7 @@ public final class AdminListener: LoopResource {
         self.server = nil
         timer?.cancel()
         listener?.close()
-        // libuv has to let go of the epoll descriptor before libmicrohttpd closes it.
+        // libuv has to release the epoll descriptor before libmicrohttpd closes it.
         uv_poll_stop(poll)
         raftoral_http_stop(server)
         uv_close(raftoral_uv_handle(poll)) { handle in

@@ -32,7 +32,7 @@ public final class EventLoop: @unchecked Sendable {
     private let check: UnsafeMutablePointer<uv_check_t>
     /// Does nothing but bound the poll: by the next deadline, or by 0 when something waits to be run.
     private let pollBound: UnsafeMutablePointer<uv_timer_t>
-    /// What is open, kept alive until libuv has let go of it.
+    /// What is open, kept alive until libuv has released it.
     private var resources: [ObjectIdentifier: any LoopResource] = [:]
     private var atTurnEnd: [() -> Void] = []
     private var jobs = Deque<LoopJob>()
@@ -291,7 +291,7 @@ public final class EventLoop: @unchecked Sendable {
     }
 
     /// Closes what is open, waits for work items that run, gives their callbacks and the jobs that follow from
-    /// them a last chance to run, and gives back every descriptor. Timers never fire again; work, connects and
+    /// them a last chance to run, and releases every descriptor. Timers never fire again; work, connects and
     /// jobs that are asked for later are dropped without a completion. Precondition: the loop does not run.
     public func close() {
         if phase == .closed { return }
@@ -299,7 +299,7 @@ public final class EventLoop: @unchecked Sendable {
             phase = .closing
             for resource in Array(resources.values) { resource.loopWillClose() }
             while !resources.isEmpty { uv_run(uvLoop, UV_RUN_ONCE) }
-            // Jobs that go on enqueueing jobs are cut off after this many turns.
+            // Jobs that continue enqueueing jobs are cut off after this many turns.
             for _ in 0..<16 {
                 takeInbox()
                 if jobs.isEmpty && !loopTurns.isRequested { break }
@@ -337,7 +337,7 @@ public final class EventLoop: @unchecked Sendable {
 
 /// Something that libuv holds a pointer to: alive until it calls `EventLoop.release`.
 protocol LoopResource: AnyObject {
-    /// The loop closes: give up, and `release` as soon as libuv lets go.
+    /// The loop closes: give up, and `release` as soon as libuv has closed it.
     func loopWillClose()
 }
 

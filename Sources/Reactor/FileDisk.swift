@@ -107,7 +107,7 @@ public final class FileDisk: Disk {
         }
     }
 
-    /// What root creates belongs to whom the directory belongs that it is in: a node that runs as that user has to be able
+    /// What root creates belongs to the owner of its directory: a node that runs as that user has to be able
     /// to open it. Where that is not possible, it stays root's.
     private func giveToOwner(_ descriptor: Int32, _ path: String) {
         guard geteuid() == 0 else { return }

@@ -43,7 +43,7 @@ package final class LineWriter: @unchecked Sendable {
         self.dropped = dropped
         self.describeDropped = describeDropped
         invariant(sem_init(work, 0, 0) == 0, "a semaphore can be made")
-        // Kept for as long as the process lives: the thread may be held up by a reader for ever.
+        // Kept for as long as the process lives: the thread may be held up by a reader permanently.
         let this = Unmanaged.passRetained(self)
         var thread = pthread_t()
         let code = pthread_create(

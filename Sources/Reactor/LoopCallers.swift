@@ -47,7 +47,7 @@ package final class LoopCallers: @unchecked Sendable {
         giveUp { true }
     }
 
-    /// A loop may be run again after a stop; nobody waits for that for ever.
+    /// A loop may be run again after a stop; nobody waits for that indefinitely.
     private func giveUpLater() {
         let run: UInt64? = lock.withLock {
             guard phase == .stopped, !waiting.isEmpty, !isGivingUp else { return nil }

@@ -10,7 +10,7 @@ extension EventLoop {
     }
 }
 
-/// Cancelled by `cancel` only: it goes on when the value is dropped.
+/// Cancelled by `cancel` only: it continues when the value is dropped.
 public final class SignalWatch: LoopResource {
     private let loop: EventLoop
     private let action: (Int32) -> Void

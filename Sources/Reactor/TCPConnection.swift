@@ -4,7 +4,7 @@ import RaftoralBase
 
 /// One TCP connection.
 ///
-/// `open → (flushing →) (lingering →) closed`. The handler is told of the end once: when the socket is closed,
+/// `open → (flushing →) (lingering →) closed`. The handler learns of the end once: when the socket is closed,
 /// or earlier, on the way into `lingering`, in which the last bytes go out without it. Calls that come too late
 /// (`write` after the other side has gone, `close` twice) are benign races and ignored.
 final class TCPConnection: Connection, LoopResource {
@@ -84,7 +84,7 @@ final class TCPConnection: Connection, LoopResource {
         get { currentHandler }
         set {
             if wasHandlerTold, let newValue {
-                // It closed before anyone listened; whoever comes late is told as well, though not from in here.
+                // It closed before anyone listened; whoever comes late is notified as well, though not from in here.
                 _ = loop.clock.schedule(after: 0) { [closeReason] in newValue.connectionDidClose(closeReason) }
                 return
             }
@@ -314,7 +314,7 @@ final class TCPConnection: Connection, LoopResource {
         waiting = OutgoingBytes()
         lingerTimer?.cancel()
         lingerTimer = nil
-        // libuv gives back requests in flight before it calls this.
+        // libuv returns requests in flight before it calls this.
         let didClose: uv_close_cb = { handle in
             TCPConnection.with(handle?.pointee.data) { connection in
                 connection.loop.release(connection)

@@ -15,7 +15,7 @@ final class TCPListener: Listener, LoopResource {
     private var pause: (any ScheduledTimer)?
 
     /// Listens on the first address of `name` that can be bound. A name is resolved at once, blocking; IPv4 is taken
-    /// before IPv6, as most who are told a name expect. `::` listens for IPv4 as well. `take` owns the descriptors that it
+    /// before IPv6, as most who get a name expect. `::` listens for IPv4 as well. `take` owns the descriptors that it
     /// gets, which do not block.
     static func listen(
         on name: HostPort, loop: EventLoop, take: @escaping (_ descriptor: Int32, _ remote: SocketAddress) -> Void
@@ -86,7 +86,7 @@ final class TCPListener: Listener, LoopResource {
         if isClosed { return }
         isClosed = true
         pause?.cancel()
-        // libuv does not own the descriptor; it has to let go before it is closed.
+        // libuv does not own the descriptor; it has to release it before it is closed.
         uv_poll_stop(poll)
         _ = Glibc.close(descriptor)
         uv_close(raftoral_uv_handle(poll)) { handle in
@@ -128,7 +128,7 @@ final class TCPListener: Listener, LoopResource {
             return false
         default:
             // The connection went away in the backlog, or the network has an error for it: accept(2) hands these
-            // to the listener, whom they do not concern.
+            // to the listener, which they do not concern.
             return true
         }
     }

@@ -254,8 +254,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         for effect in entry.effects { observe(effect, runs, entry) }
     }
 
-    /// The first time that an entry is applied anywhere, a majority has to have it on disk: of the voters by whom a
-    /// leader committed it, or, in the leader's own turn, by whom it may have.
+    /// The first time that an entry is applied anywhere, a majority has to have it on disk: of the voters by which a
+    /// leader committed it, or, in the leader's own turn, by which it may have.
     private func checkDurable(_ entry: AppliedObservation) {
         let group = entry.group
         if isDurable(entry.entry, group, in: entry.configuration) { return }

@@ -41,7 +41,7 @@ final class SimulatedClient {
         /// Somebody has asked for its end.
         var isGivenUp = false
         var isCancelled = false
-        /// How it ended, as whoever terminated it was told.
+        /// How it ended, according to the answer to its termination.
         var toldStatus: WorkflowStatus?
     }
 
@@ -309,7 +309,7 @@ final class SimulatedClient {
         _ key: String, _ action: RegisterOperation.Action, _ called: Nanoseconds, _ outcome: RegisterOperation.Outcome?
     ) {
         let world = simulation.world
-        // A client that does not know what became of its operation goes on under another name.
+        // A client that does not know what became of its operation continues under another name.
         history.append(
             RegisterOperation(
                 client: number, key: key, action: action, called: called, returned: outcome == nil ? nil : world.now,

@@ -157,7 +157,7 @@ final class SimulatedEndpoint: Connection {
             outgoing.removeFirst()
             arrivedCount -= 1
             arrive(segment)
-            // Nothing follows: without this, the two ends would keep each other for ever.
+            // Nothing follows: without this, the two ends would keep each other permanently.
             if case .end = segment { peer = nil }
         }
     }

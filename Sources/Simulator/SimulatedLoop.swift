@@ -35,7 +35,7 @@ public final class SimulatedLoop: @unchecked Sendable {
     private var pendingWork: [UInt64: PendingWork] = [:]
     private var heldWork: [UInt64] = []
     private var nextWork: UInt64 = 0
-    /// The machine crashed while its node was starting: the task that starts it hangs for ever.
+    /// The machine crashed while its node was starting: the task that starts it hangs indefinitely.
     var keepsAbandonedTimers = false
 
     /// Ends of connections on this machine, by their number.
@@ -43,7 +43,7 @@ public final class SimulatedLoop: @unchecked Sendable {
 
     /// - `running`: as it should be.
     /// - `paused`: events wait, as for a process that was stopped by a signal.
-    /// - `burying`: crashed. What was waiting is told that it failed, so that nothing leaks; nobody hears of it.
+    /// - `burying`: crashed. What was waiting learns that it failed, so that nothing leaks; nobody hears of it.
     /// - `dead`: nothing runs.
     enum Phase { case running, paused, burying, dead }
 
@@ -228,7 +228,7 @@ final class SimulatedTimer: ScheduledTimer {
     }
 }
 
-/// What tasks wait for that can never go on. To let go of it would make the language's runtime warn.
+/// What tasks wait for that can never continue. To release it would make the language's runtime warn.
 nonisolated(unsafe) private var abandonedForEver: [() -> Void] = []
 
 extension SimulatedLoop: Work {

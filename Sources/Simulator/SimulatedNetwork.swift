@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// The network between all machines: who listens, who can reach whom, and how long bytes take.
+/// The network between all machines: who listens, which machines reach each other, and how long bytes take.
 ///
 /// Connections keep what TCP promises: bytes come in order, each once, or the connection breaks. What is lost
 /// on the way shows as delay, a partition as silence until it heals.
@@ -117,7 +117,7 @@ final class SimulatedNetwork {
 
     func isUp(_ host: String) -> Bool { hosts[host]?.isUp == true }
 
-    /// The process or the machine is gone. With `silently`, the others are told nothing until the machine is back.
+    /// The process or the machine is gone. With `silently`, the others notice nothing until the machine is back.
     func hostDown(_ loop: SimulatedLoop, silently: Bool) {
         hosts[loop.host]?.isUp = !silently
         for (address, listener) in listeners where listener.loop === loop { listeners[address] = nil }

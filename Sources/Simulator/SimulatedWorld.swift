@@ -97,7 +97,7 @@ public final class SimulatedWorld {
         freeSlots.append(next.slot)
         isInEvent = true
         happen(occurrence)
-        // A loop that wants another turn gets an event for it, so that time goes on.
+        // A loop that wants another turn gets an event for it, so that time continues.
         isInEvent = false
         if let loop = prompt {
             prompt = nil

@@ -29,7 +29,7 @@ struct DiskCopy {
 
 extension Simulation {
     private static let patience = Nanoseconds.seconds(40)
-    /// Longer than a node takes to leave that was told to before.
+    /// Longer than a node takes to leave that was asked to before.
     private static let calmBeforeStart = Nanoseconds.seconds(8)
     /// A copy that could not reach the others when it started is refused once it does.
     fileprivate static let refusalTime = Nanoseconds.seconds(10)
@@ -133,12 +133,12 @@ extension Simulation {
         diskCopy.map { $0.kind == .older && $0.isStarted && $0.member === member } ?? false
     }
 
-    /// True when the machine runs from an older copy, and was told so.
+    /// True when the machine runs from an older copy, and the members have said so.
     func isRefusedRightly(_ member: SimulatedMember, _ error: NodeError) -> Bool {
         guard isStartingCopy(member), case .refusedCopy(_, _, _, _, originalRuns: false) = error else { return false }
         statistics.refusedCopies += 1
         diskCopy?.startCount -= 1
-        // Faults wait until it is repaired, too: without the others it would go on from the copy.
+        // Faults wait until it is repaired, too: without the others it would continue from the copy.
         if let copy = diskCopy, copy.startCount <= 0 { repairFromPeers(member, id: copy.id) }
         return true
     }

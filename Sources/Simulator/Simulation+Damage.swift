@@ -192,7 +192,7 @@ extension Simulation {
 
 extension Node {
     /// It is a member of every group itself, and none of them counts `id` any more. A node that has not heard of a group
-    /// yet knows nothing of whom it counts.
+    /// yet knows nothing of which voters count.
     func goesOnWithout(_ id: NodeID) -> Bool {
         !observedMembers.contains(id) && observedMembers.contains(self.id)
             && observedGroups.allSatisfy { $0.configuration.contains(self.id) && !$0.configuration.contains(id) }

@@ -141,7 +141,7 @@ extension Simulation {
         let others = present.filter { $0 !== member }
         let knowing = others.filter { other in
             guard let node = other.node else { return false }
-            // A group that still counts the leaver would lose its vote for ever.
+            // A group that still counts the leaver would lose its vote permanently.
             return node.goesOnWithout(id)
         }
         if member.state == .removed {

@@ -71,7 +71,7 @@ final class Simulation {
     private var workers: SimulatedWorkers?
     private(set) lazy var operators = OperatorMachine(self)
     var statistics = SimulationStatistics()
-    /// Faults go on, or have ended.
+    /// Faults continue, or have ended.
     private(set) var isRough = false
     private var usedIDs: [NodeID: Int] = [:]
     /// Who was moved to another address last.

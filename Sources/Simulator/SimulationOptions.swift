@@ -121,7 +121,7 @@ public struct Fault: Sendable, CustomStringConvertible {
         case powerLoss
         /// A node leaves in order and is started again.
         case shutDown
-        /// A process is stopped for a while and goes on.
+        /// A process is stopped for a while and continues.
         case pause
         /// One node is cut off from all others.
         case isolate
@@ -168,7 +168,7 @@ public struct Fault: Sendable, CustomStringConvertible {
     public var at: Nanoseconds
     /// How long it lasts, where that means something.
     public var duration: Nanoseconds
-    /// Chooses whom it meets, and how.
+    /// Chooses which node it affects, and how.
     public var choice: UInt64
 
     public var description: String {

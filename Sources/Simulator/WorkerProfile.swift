@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// How many SDK workers there are, how much they have to do, and how they misbehave while faults go on.
+/// How many SDK workers there are, how much they have to do, and how they misbehave while faults continue.
 public struct WorkerProfile: Sendable {
     public var workerCount = 2
     /// Between two starts of workflows, on average.

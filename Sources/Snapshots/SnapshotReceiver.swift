@@ -4,7 +4,7 @@ import RaftoralStorage
 import RaftoralMessages
 import RaftoralTransport
 
-/// Fetches the images that snapshot messages name, before the core is told of the snapshot: at most one for each group.
+/// Fetches the images that snapshot messages name, before the core learns of the snapshot: at most one for each group.
 ///
 /// The image is durable beside the state store, and the machine's state made from it, when the core gets the message.
 /// Then the log says that it restarts after it, and the image becomes the state store. Confined to the loop.
@@ -56,7 +56,7 @@ package final class SnapshotReceiver<Group: SnapshotGroup> {
     /// False when the core can have the message at once: it would not take the snapshot.
     package func takesCareOf(_ message: Message, _ group: Group) -> Bool {
         guard let snapshot = message.snapshot, message.term >= group.core.term else { return true }
-        // One after the other: it is told again of what it still needs then.
+        // One after the other: the leader offers again what is still needed then.
         if group.core.isRestoring || stores(group)?.state == .adopting { return true }
         if let state = arrived[group.id], group.core.needsSnapshot(state.metadata) {
             step(message, with: state, group)

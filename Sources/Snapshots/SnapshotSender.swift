@@ -20,7 +20,7 @@ package final class SnapshotSender<Group: SnapshotGroup> {
         }
     }
 
-    /// A follower of a group that was told of an image.
+    /// A follower of a group that was offered an image.
     private struct Receiver: Hashable {
         var node: NodeID
         var group: GroupID
@@ -32,7 +32,7 @@ package final class SnapshotSender<Group: SnapshotGroup> {
     private var images = FlatMap<GroupID, [Image]>()
     private var making: Set<GroupID> = []
     private var retryAt: [GroupID: Nanoseconds] = [:]
-    /// When each was told, or fetched something, for the last time.
+    /// When each got an offer, or fetched something, for the last time.
     private var receivers: [Receiver: Nanoseconds] = [:]
     private var isClosed = false
 
@@ -47,7 +47,7 @@ package final class SnapshotSender<Group: SnapshotGroup> {
 
     // MARK: - Making them
 
-    /// The newest image, if the log goes on after it and every member is in its configuration. Otherwise nil, and one is
+    /// The newest image, if the log continues after it and every member is in its configuration. Otherwise nil, and one is
     /// made.
     package func snapshot(of group: Group) -> Snapshot? {
         if let newest = images[group.id]?.last, isUsable(newest, for: group) { return newest.snapshot }
@@ -102,7 +102,7 @@ package final class SnapshotSender<Group: SnapshotGroup> {
 
     package func didSend(to peer: NodeID, _ group: GroupID) { receivers[Receiver(node: peer, group: group)] = now }
 
-    /// The follower may have lost what it was told: it is told again.
+    /// The follower may have lost the offer: it is repeated.
     package func giveUp(_ peer: NodeID, _ group: GroupID) {
         guard receivers.removeValue(forKey: Receiver(node: peer, group: group)) != nil else { return }
         groups.first { $0.id == group }?.core.reportSnapshot(peer, succeeded: false)

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// Where reading the entries of a group from the log goes on.
+/// Where reading the entries of a group from the log continues.
 public struct LogCursor: Sendable {
     var segment: UInt64
     var position: UInt64 = 0

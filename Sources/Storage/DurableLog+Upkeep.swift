@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-// What goes on beside the batches: filling segments with zeros ahead of time, and removing those that no group needs.
+// What continues beside the batches: filling segments with zeros ahead of time, and removing those that no group needs.
 extension DurableLog {
     /// The entries of `group` up to `index` are not needed any more: what they lead to is durable elsewhere. The next
     /// batch notes it (without one, nothing does); once that is durable, whole segments that no group needs are removed
@@ -86,7 +86,7 @@ extension DurableLog {
     /// Prepares the next segment piece by piece while the active one is in use. Not before a part of that one is, so
     /// that a young node is small; only a first piece when there is no active one, so that the first batch comes soon,
     /// and when less than a segment is free: on a small disk the zeros would take the room that the state stores need,
-    /// which would wait for it for ever.
+    /// which would wait for it indefinitely.
     private func prepareNext() {
         guard let prepared = next else { return }
         var end = limits.segmentByteCount
@@ -142,7 +142,7 @@ extension DurableLog {
 
     /// The last entry by which `group` keeps the oldest segment that any group needs, and with it all later ones, when
     /// there are more of them than there should be: a group in which little happens would otherwise hold on to its few
-    /// entries for ever. Nil when it does not.
+    /// entries permanently. Nil when it does not.
     public func lastEntryHoldingOldestSegment(of group: GroupID) -> LogIndex? {
         guard segments.count > limits.segmentCountMax else { return nil }
         // Those before them stay for members that catch up.

@@ -25,7 +25,7 @@ public final class DurableLog {
     var isActiveBeingFilled = false
     /// The batch that is being written fills its own way: no zeros may be written there beside it.
     var isBatchFilling = false
-    /// A full disk stopped the filling ahead of time; it goes on once a batch has found room, or when it is told to.
+    /// A full disk stopped the filling ahead of time; it continues once a batch has found room, or on request.
     var isFillingSuspended = false
     /// Less than a segment is free: the next one is not filled beyond a first piece.
     var isSpaceScarce = false
@@ -136,7 +136,7 @@ public final class DurableLog {
         return changes
     }
 
-    /// What `compact` was told since the last batch, as far as the entries are durable.
+    /// What `compact` was called with since the last batch, as far as the entries are durable.
     private func compactionMarks() -> [LogRecord] {
         guard !compactions.isEmpty else { return [] }
         return compactions.compactMap { group, wanted in

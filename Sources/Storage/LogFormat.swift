@@ -11,7 +11,7 @@ enum LogFormat {
     /// Batches begin at multiples of this, so that no header lies in two sectors.
     static let batchAlignment = 32
     static let trailerByteCount = 8
-    /// At the end of each batch. No byte of it is zero, so that a batch whose end was never written is told.
+    /// At the end of each batch. No byte of it is zero, so that a batch whose end was never written is recognized.
     static let trailer: UInt64 = 0xA5C3_96B5_5AD3_69E5
     static let recordHeaderByteCount = 24
     static let entryHeaderByteCount = 16

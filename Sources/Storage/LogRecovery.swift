@@ -127,7 +127,7 @@ struct GroupProblem: Error, Equatable {
     var reason: String
 }
 
-/// Reads the whole log, changes nothing, and tells how to go on.
+/// Reads the whole log, changes nothing, and tells how to continue.
 struct LogRecovery {
     var groups: [GroupID: RecoveredGroup] = [:]
     var states: [GroupID: GroupState] = [:]

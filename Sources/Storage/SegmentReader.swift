@@ -51,7 +51,7 @@ struct SegmentReader {
         try readHeader(expected: sequence)
     }
 
-    /// Goes on behind a batch that an earlier reader has read; from the beginning without a `sequence`.
+    /// Continues behind a batch that an earlier reader has read; from the beginning without a `sequence`.
     init(
         path: String, file: any DiskFile, number: UInt64, sequence: UInt64?, position: UInt64
     ) throws(StorageError) {

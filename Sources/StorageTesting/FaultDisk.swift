@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralStorage
 
-/// A disk that keeps apart what is durable and what is not, and that fails as it is told to.
+/// A disk that keeps apart what is durable and what is not, and that fails on request.
 ///
 /// As on a real one, sectors are written wholly or not at all, in any order, until a file is synchronized; names change
 /// durably when their directory is; and what a failed `synchronizeData` was to write can still be read, and is lost all

@@ -1,6 +1,6 @@
 import RaftoralBase
 
-/// Work that runs when it is told to, on the caller's thread, in an order that a seed gives.
+/// Work that runs on request, on the caller's thread, in an order that a seed gives.
 public final class ManualWork: Work {
     private var bodies: [() -> () -> Void] = []
     private var completions: [() -> Void] = []

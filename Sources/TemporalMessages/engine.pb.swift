@@ -1090,7 +1090,7 @@ extension HistoryPosition: ProtobufMessage {
     }
 }
 
-/// What a run needs to go on, without its history. Kept in memory in this form, and stored as it is.
+/// What a run needs to continue, without its history. Kept in memory in this form, and stored as it is.
 public struct ExecutionState: WireMessage {
     public var runID: String
     /// Input and header only for further attempts.

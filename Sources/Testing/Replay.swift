@@ -10,7 +10,7 @@ public struct ReplayDiverged: Error, CustomStringConvertible {
     public var description: String { "\(workflowID): \(reason)" }
 }
 
-/// Replays a history with today's code; throws `ReplayDiverged` when the run could not go on with it. Bodies of steps are not called.
+/// Replays a history with today's code; throws `ReplayDiverged` when the run could not continue with it. Bodies of steps are not called.
 ///
 /// - Parameter file: as `raftoral workflow describe ID --output json` writes it.
 public func replay(_ file: String, with workflows: any Workflow...) async throws {

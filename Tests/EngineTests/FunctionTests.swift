@@ -122,28 +122,28 @@ final class FunctionTests: XCTestCase {
         former.run(run)?.records[3].fireAtMilliseconds = fired.timeMilliseconds
         let expected = [ended, run].map { text(former.run($0)) }
 
-        let heir = ExecutionMachine(group: 1)
+        let successor = ExecutionMachine(group: 1)
         var context = context
         for _ in 0..<2 {
             let given = former.handOver(limit: 1)
             XCTAssertEqual(given.count, 1)
-            _ = heir.adopt(given, context, limits)
-            XCTAssertEqual(heir.takeFunctionEffects(), [])
+            _ = successor.adopt(given, context, limits)
+            XCTAssertEqual(successor.takeFunctionEffects(), [])
             context = self.context
         }
         XCTAssertEqual(former.runCount, 0)
         XCTAssertEqual(former.stateByteCount, 0)
-        for machine in [heir, try stored(heir)] {
+        for machine in [successor, try stored(successor)] {
             XCTAssertEqual([ended, run].map { text(machine.run($0.index)?.wholeFunction) }, expected)
             XCTAssertEqual(machine.functions(ownedBy: 3).map(\.id), [run])
-            XCTAssertEqual(machine.nextDeadlineMilliseconds, heir.function(run)?.record(at: 4)?.fireAtMilliseconds)
+            XCTAssertEqual(machine.nextDeadlineMilliseconds, successor.function(run)?.record(at: 4)?.fireAtMilliseconds)
         }
         // It goes on where it was.
         let again = Command.start(
             .init(workflowID: "x", type: "t", version: 1, input: Payload(data: []), owner: 1, requestID: "e"))
-        XCTAssertEqual(heir.apply(again, context, limits).result, .started(ended, workflowID: "ended"))
+        XCTAssertEqual(successor.apply(again, context, limits).result, .started(ended, workflowID: "ended"))
         let end = Command.end(.init(run: run, epoch: 2, status: .completed, result: Payload(data: [1])))
-        XCTAssertEqual(heir.apply(end, self.context, limits).result, .ended)
+        XCTAssertEqual(successor.apply(end, self.context, limits).result, .ended)
     }
 
     /// Runs that end with one entry are forgotten in the same order by a node that has read them from its store.

@@ -81,7 +81,7 @@ extension ProtobufArena {
         budget: Int, _ body: (UnsafeMutablePointer<ProtobufArena>) throws(Failure) -> Output
     ) throws(Failure) -> Output {
         let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: budget)
-        defer { arena.giveBack() }
+        defer { arena.release() }
         return try body(arena)
     }
 }

@@ -112,8 +112,8 @@ def test_variables_are_seen_by_all_nodes(cluster):
 
 
 def test_leadership_moves_on_request(cluster):
-    leader, (heir, _) = leader_and_followers(cluster)
+    leader, (successor, _) = leader_and_followers(cluster)
     leader.cluster.TransferLeader(
-        pb.TransferLeaderRequest(group_id=1, node_id=heir.status().node_id), timeout=60
+        pb.TransferLeaderRequest(group_id=1, node_id=successor.status().node_id), timeout=60
     )
-    wait_for("the heir leads", lambda: heir.group(1).role == pb.LEADER)
+    wait_for("the successor leads", lambda: successor.group(1).role == pb.LEADER)

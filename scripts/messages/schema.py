@@ -65,7 +65,7 @@ class Schema:
         scope, _, local = full_name.rpartition(".")
         if scope in self.messages:
             return f"{self.swift[scope]}.{type_name(local)}"
-        # Names that several packages have are told apart by their full names.
+        # Names that several packages have are distinguished by their full names.
         name = section.names.get(full_name) or section.names.get(local) or type_name(local)
         return f"{section.namespace}.{name}" if section.namespace else name
 

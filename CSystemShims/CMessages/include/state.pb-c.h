@@ -143,7 +143,7 @@ struct  Raftoral__State__DirectoryState
   size_t n_group_ids;
   uint64_t *group_ids;
   /*
-   * spent for ever
+   * spent permanently
    */
   size_t n_removed_node_ids;
   uint64_t *removed_node_ids;

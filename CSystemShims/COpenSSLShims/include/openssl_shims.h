@@ -10,7 +10,7 @@ typedef struct ssl_ctx_st raftoral_tls_context;
 typedef struct ssl_st raftoral_tls_session;
 
 // ---------------------------------------------------------------------------------------------
-// Contexts: a role, a certificate, and whom to trust
+// Contexts: a role, a certificate, and the trusted CAs
 
 /// TLS 1.2 or newer, ALPN h2, no renegotiation, no resumption (each connection proves itself anew); NULL without memory.
 raftoral_tls_context *_Nullable raftoral_tls_context_new(bool is_server);

@@ -574,7 +574,7 @@ struct  Raftoral__Engine__HistoryPosition
 
 
 /*
- * What a run needs to go on, without its history. Kept in memory in this form, and stored as it is.
+ * What a run needs to continue, without its history. Kept in memory in this form, and stored as it is.
  */
 struct  Raftoral__Engine__ExecutionState
 {

@@ -206,7 +206,7 @@ public struct MembershipState: WireMessage {
     public var highestNodeID: NodeID
     public var members: [MembershipRecord]
     public var groupIDs: [GroupID]
-    /// Spent for ever.
+    /// Spent permanently.
     public var removedNodeIDs: [NodeID]
     /// What every member knows; never falls.
     public var protocolLevel: UInt32

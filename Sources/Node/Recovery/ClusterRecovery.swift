@@ -4,14 +4,14 @@ import RaftoralStorage
 import RaftoralMessages
 import RaftoralWorkflow
 
-/// Makes a new cluster of one node out of what a member has whose cluster has lost its majority for ever.
+/// Makes a new cluster of one node out of what a member has whose cluster has lost its majority permanently.
 ///
 /// Everything in the member's log counts as committed. What a majority had acknowledged, this member perhaps among it,
 /// is kept that way as far as it is here at all; what nobody had confirmed yet may take effect as well.
 ///
 /// Holds the data directory from its start to `close`. Confined to one loop.
 public final class ClusterRecovery {
-    /// What one group would go on from.
+    /// What one group would continue from.
     public struct GroupReport: Equatable, Sendable {
         public var group: GroupID
         /// The newest entry that this node has.

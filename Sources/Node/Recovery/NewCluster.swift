@@ -4,7 +4,7 @@ import RaftoralStorage
 import RaftoralMessages
 import RaftoralWorkflow
 
-/// A cluster of one node that goes on from a state which another cluster had: what a recovery and a restore make.
+/// A cluster of one node that continues from a state which another cluster had: what a recovery and a restore make.
 struct NewCluster {
     struct Group {
         var id: GroupID

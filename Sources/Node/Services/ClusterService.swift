@@ -29,7 +29,7 @@ struct ClusterService: ClusterServiceHandler {
         guard let address = HostPort(request.address), address.port != 0 else {
             return call.fail(.invalidArgument, "address '\(request.address.prefix(256))' is not HOST:PORT")
         }
-        // Both stay in the directory for ever.
+        // Both stay in the directory permanently.
         guard request.address.utf8.count <= Self.textByteCountMax, request.requestID.utf8.count <= Self.textByteCountMax
         else {
             return call.fail(.invalidArgument, "address or request_id has more than \(Self.textByteCountMax) bytes")

@@ -84,7 +84,7 @@ extension NodeStarter {
         }
     }
 
-    /// Asks one peer after the other, as `joinTargets` has them, until one answers; what cannot pass by itself is told by
+    /// Asks one peer after the other, as `joinTargets` has them, until one answers; what cannot pass by itself is reported by
     /// `failure`.
     func ask<Request: WireMessage, Response: WireMessage>(
         _ found: [DiscoveredPeer], _ path: String, _ request: Request, _ type: Response.Type, _ discovery: Discovery,

@@ -83,7 +83,7 @@ extension Node {
                 guard let answer = try? ForwardedAnswer(decoding: bytes) else {
                     return call.fail(.internalError, "the leader's answer cannot be read")
                 }
-                if call.isCancelled { self?.dispatcher?.giveBack(path, answer.response) }
+                if call.isCancelled { self?.dispatcher?.release(path, answer.response) }
                 answer.give(to: call)
             case .failure(let status) where status.code == .unavailable:
                 self?.forwardLater(call, path, request, in: group)

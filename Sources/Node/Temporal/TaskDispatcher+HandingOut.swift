@@ -158,8 +158,8 @@ extension TaskDispatcher {
     /// Polls of other nodes, and of an earlier life of this one, are theirs.
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
-        case .waiting(let poller, _)?: if !give(token, to: poller), !keepsTasksOfDeadPolls { giveBack(token) }
-        case .released?: giveBack(token)
+        case .waiting(let poller, _)?: if !give(token, to: poller), !keepsTasksOfDeadPolls { release(token) }
+        case .released?: release(token)
         case nil: if isLeading { claim(token, requestID) }
         }
     }
@@ -190,7 +190,7 @@ extension TaskDispatcher {
         poller.timer?.cancel()
         if isLeading {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
-            if let other = recentTasks.take(poller.call.callID), other != token { giveBack(other) }
+            if let other = recentTasks.take(poller.call.callID), other != token { release(other) }
             recentTasks.add(token, of: poller.call.callID, now: now)
         }
         poller.call.respond(answer)
@@ -198,13 +198,13 @@ extension TaskDispatcher {
     }
 
     /// One of the two does nothing.
-    private func giveBack(_ token: TaskToken) {
+    private func release(_ token: TaskToken) {
         insist(on: .returnWorkflowTask(.init(token: token)))
         insist(on: .returnActivity(.init(token: token)))
     }
 
     /// The answer to a poll that was passed on has come too late.
-    func giveBack(_ path: String, _ response: [UInt8]) {
+    func release(_ path: String, _ response: [UInt8]) {
         let bytes: [UInt8]?
         switch path {
         case TemporalWorkflowServicePath.pollWorkflowTaskQueue:
@@ -215,7 +215,7 @@ extension TaskDispatcher {
         }
         // Queries have tokens of another kind, without a run.
         guard let bytes, !bytes.isEmpty, let token = try? TaskToken(decoding: bytes), token.run > 0 else { return }
-        giveBack(token)
+        release(token)
     }
 }
 

@@ -20,7 +20,7 @@ extension TemporalService {
         }
     }
 
-    /// Gives `body` the run, and the event with which the reader goes on.
+    /// Gives `body` the run, and the event with which the reader continues.
     private func find(
         _ execution: Temporal.WorkflowExecution?, _ token: [UInt8], _ machine: ExecutionMachine,
         _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
@@ -48,7 +48,7 @@ extension TemporalService {
         let countMax = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : Execution.pageEventCountMax
         let page = run.page(from: first, countMax: countMax, storedOnly: request.waitNewEvent)
         var next = page.next
-        // On an open run the reader may go on to wait.
+        // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
         return Temporal.GetWorkflowExecutionHistoryResponse(history: page.events, nextPageToken: run.position(next))
     }

@@ -9,7 +9,7 @@ extension TemporalService {
     private static let pageSizeMax = 1_000
     /// So many runs are looked at before others have their turn on the loop.
     private static let sliceCount = 5_000
-    /// So many for one page of a list: whoever finds little goes on from there.
+    /// So many for one page of a list: whoever finds little continues from there.
     private static let visitCountMax = 20_000
 
     func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest) {
@@ -138,7 +138,7 @@ struct NewestRuns {
     private let functions: WorkflowMachine?
     /// Runs that have been read and not been returned, for each source.
     private var pages: [Source: ArraySlice<ListedRun>] = [:]
-    /// Where each source goes on.
+    /// Where each source continues.
     private var ends: [Source: LogIndex] = [:]
     private var isOver: [Source: Bool] = [:]
 

@@ -69,7 +69,7 @@ public enum BackupFile {
     }
 
     /// Makes the file of a state store out of a backup that `read` has checked, and moves it to `directory`, durably. It
-    /// holds the ended runs for ever, and nothing that the machine of another cluster knew: the first batch of the new
+    /// holds the ended runs indefinitely, and nothing that the machine of another cluster knew: the first batch of the new
     /// one brings that. Blocks.
     public static func makeStore(
         of path: String, group: GroupID, in directory: String, disk: any Disk

@@ -4,7 +4,7 @@ import RaftoralBase
 ///
 /// Once a checkpoint has begun, the store is whole only together with that log. SQLite takes a damaged log for one that a
 /// power cut has torn and reads the store without it, which before a checkpoint is right and after its beginning gives
-/// old values. With the mark the two are told apart. It stays when the checkpoint has ended: the log is empty then, and
+/// old values. With the mark the two are distinguished. It stays when the checkpoint has ended: the log is empty then, and
 /// the next one is another.
 struct CheckpointMark: Equatable {
     static let suffix = "-checkpoint"

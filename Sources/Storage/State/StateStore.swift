@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// Keeps the state of one group in a SQLite file: what its machine knows, and every ended run for ever. Written behind
+/// Keeps the state of one group in a SQLite file: what its machine knows, and every ended run indefinitely. Written behind
 /// the log, in batches that each bring it to a later applied index; a crash leaves it at one of them.
 ///
 /// Confined to one loop; the file is used on other threads, by one piece of work at a time.

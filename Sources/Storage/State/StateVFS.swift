@@ -93,7 +93,7 @@ final class StateVFS {
     ) -> Int32 {
         guard let vfs = of(vfs), let file else { return SQLITE_CANTOPEN }
         file.pointee.pMethods = nil
-        // Temporary files have no name; SQLite is told to keep what is temporary in memory.
+        // Temporary files have no name; SQLite is configured to keep what is temporary in memory.
         guard let path else { return SQLITE_CANTOPEN }
         do throws(DiskError) {
             let name = String(cString: path)

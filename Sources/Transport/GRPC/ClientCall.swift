@@ -57,7 +57,7 @@ public class ClientCall: HTTP2Stream {
 
     // MARK: Ending
 
-    /// Gives the call up: it completes with CANCELLED at the end of the turn, and the server is told.
+    /// Gives the call up: it completes with CANCELLED at the end of the turn, and the server is notified.
     public final func cancel() { fail(GRPCStatus(.cancelled, "cancelled by the caller")) }
 
     /// Ends the call from our side. Completes at the end of the turn, not inside the caller's call.

@@ -257,7 +257,7 @@ public final class GRPCChannel {
         openWaiting()
     }
 
-    /// The server has sent GOAWAY: its open calls go on, new ones go elsewhere.
+    /// The server has sent GOAWAY: its open calls continue, new ones go elsewhere.
     func connectionIsLeaving(_ connection: ClientConnection, isTooManyPings: Bool) {
         if isTooManyPings { keepaliveDoublings = min(keepaliveDoublings + 1, 8) }
         guard current === connection else { return }

@@ -15,7 +15,7 @@ public final class GRPCServer {
     private var drainTimer: TimerAction?
     private lazy var stallTimer = TimerAction { [weak self] in self?.cutStalled() }
 
-    /// Asked before the handler of each call; a status refuses it. Nil: every call goes on.
+    /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
     public var authorize: ((Caller) -> GRPCStatus?)?
 
     public internal(set) var openCallCount = 0
@@ -116,7 +116,7 @@ public final class GRPCServer {
         guard isDraining, let completion = drainCompletion else { return }
         drainCompletion = nil
         if let drainTimer { context.timers.remove(drainTimer) }
-        // Nothing comes any more: let go of what the handlers hold.
+        // Nothing comes any more: release what the handlers hold.
         routes.removeAll()
         context.postpone(completion)
     }

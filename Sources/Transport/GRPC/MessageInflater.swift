@@ -4,11 +4,11 @@ import DequeModule
 /// Inflates messages that came compressed by gzip (RFC 1952), for all calls of a server or channel.
 ///
 /// One message at a time, in the order in which they became complete, and only so much in a turn: a message that is small
-/// is there at once, what is large or made to cost time takes several turns, and the loop goes on meanwhile. The
+/// is there at once, what is large or made to cost time takes several turns, and the loop continues meanwhile. The
 /// compressed message stays where it is, in its call's reader, and counts as received and not taken; of inflated
 /// messages there is never more than one, which is cut off beyond the limit of messages.
 ///
-/// Bytes come from outside: what is no gzip, ends early or goes on ends in `.failed`. A call that ends while its message
+/// Bytes come from outside: what is no gzip, ends early or continues ends in `.failed`. A call that ends while its message
 /// waits is a benign race: its ticket is void.
 final class MessageInflater {
     enum Outcome {

@@ -195,7 +195,7 @@ public class ServerCall: HTTP2Stream {
         conclude(GRPCStatus(.resourceExhausted, "too many received bytes wait for their handlers"))
     }
 
-    /// The handler is told, once, and only when it still had something to say.
+    /// The handler is notified, once, and only when it still had something to say.
     private final func cancel(_ status: GRPCStatus) {
         guard answer != .ended else { return }
         isCancelled = true

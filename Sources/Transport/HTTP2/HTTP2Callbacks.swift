@@ -142,7 +142,7 @@ enum HTTP2Callbacks {
             }
             var isFull = false
             _ = withStream(pointer) { isFull = $0.moveData(byteCount, after: frameHeader, frameHeaderByteCount) }
-            // Otherwise nghttp2 goes on by itself as long as there is data that windows allow.
+            // Otherwise nghttp2 continues by itself as long as there is data that windows allow.
             return isFull ? NGHTTP2_ERR_PAUSE.rawValue : 0
         }
     }

@@ -190,7 +190,7 @@ class HTTP2Connection: ConnectionHandler {
         countUnproductiveFrame()
     }
 
-    /// The peer is told to go. What we tell it to go for is counted where that is decided.
+    /// The peer gets a GOAWAY. The reason is counted where that is decided.
     final func goAwaySent(_ error: HTTP2ErrorCode) {
         if error != .noError, error != .enhanceYourCalm { context.counters.protocolErrorCount += 1 }
     }
@@ -200,7 +200,7 @@ class HTTP2Connection: ConnectionHandler {
         endFlood(unless: flood.admit(at: context.clock.now))
     }
 
-    /// Too many frames without use, and the peer is told to go.
+    /// Too many frames without use, and the peer gets a GOAWAY.
     final func endFlood(unless isAdmitted: Bool) {
         guard !isAdmitted else { return }
         context.counters.floodCount += 1
@@ -364,7 +364,7 @@ class HTTP2Connection: ConnectionHandler {
     }
 
     final func connectionDidClose(_ reason: NetworkError) {
-        // What the system has not taken would go on waiting for a peer that has ended, uncounted.
+        // What the system has not taken would continue waiting for a peer that has ended, uncounted.
         if transport.bufferedByteCount > 0 { transport.close() }
         finish("\(reason)")
     }

@@ -88,7 +88,7 @@ public class HTTP2Stream {
     // What `deliver` asks and tells.
     var isTaking: Bool { false }
     func take(_ message: UnsafeRawBufferPointer) {}
-    /// The compressed message at the front of `reader` is inflated. Whoever does not take it now is told again later.
+    /// The compressed message at the front of `reader` is inflated. Whoever does not take it now is notified again later.
     func takeInflated(_ message: [UInt8]) {
         if isTaking {
             reader.dropCompressedMessage()

@@ -68,7 +68,7 @@ extension HTTP2Connection: TimerQueueMember {
         }
     }
 
-    /// Zero windows are not held for ever: an answer of which nothing was taken for an interval is given up.
+    /// Zero windows are not held permanently: an answer of which nothing was taken for an interval is given up.
     private func resetStalledAnswers() {
         for stream in streams where stream.isStalledSinceLastLook() {
             context.counters.stalledAnswerCount += 1

@@ -38,7 +38,7 @@ final class TLSConnection: Connection, ConnectionHandler {
     private(set) var identity = TLSIdentity()
 
     /// Begins the handshake; `completion` runs once, with the open connection or with why there is none, in which case
-    /// the transport is closed. `host`: of a client, whom the certificate has to name.
+    /// the transport is closed. `host`: of a client, the host that the certificate has to name.
     init?(
         _ transport: any Connection, context: TLSContext, host: String?, asPeer: Bool, clock: any Clock,
         timeout: Nanoseconds, completion: @escaping (Result<TLSConnection, NetworkError>) -> Void
@@ -63,7 +63,7 @@ final class TLSConnection: Connection, ConnectionHandler {
 
     private func shakeHands() {
         let result = raftoral_tls_handshake(session)
-        // Before a failure is told: the other side is to hear of it, by an alert.
+        // Before a failure is reported: the other side is to hear of it, by an alert.
         flush()
         switch result {
         case 0: return
@@ -184,7 +184,7 @@ final class TLSConnection: Connection, ConnectionHandler {
         get { currentHandler }
         set {
             if phase == .closed, !wasHandlerTold, let newValue {
-                // It closed before anyone listened; whoever comes late is told as well, though not from in here.
+                // It closed before anyone listened; whoever comes late is notified as well, though not from in here.
                 wasHandlerTold = true
                 _ = clock.schedule(after: 0) { [closeReason] in
                     newValue.connectionDidClose(closeReason ?? .closedLocally)

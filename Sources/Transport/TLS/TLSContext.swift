@@ -68,7 +68,7 @@ public struct TLSFailure: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String { "\(file ?? "the \(part.rawValue) cannot be used"): \(reason)" }
 }
 
-/// A role, a certificate, and whom to trust; shared by connections, which keep the context that they began with.
+/// A role, a certificate, and the trusted CAs; shared by connections, which keep the context that they began with.
 final class TLSContext {
     /// What nodes ask a server for, to be served as peers (RFC 6066 §3): not a host's name, but one way to name a
     /// service at an address.

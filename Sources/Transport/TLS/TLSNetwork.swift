@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralTelemetry
 
-/// What a process presents and whom it trusts, as server and as client.
+/// What a process presents and which CAs it trusts, as server and as client.
 public struct TLSSettings: Sendable, Equatable {
     /// To clients. Nil: this process serves nobody by TLS.
     public var server: TLSCredentials?
@@ -24,7 +24,7 @@ public struct TLSSettings: Sendable, Equatable {
 
 /// A network whose connections are TLS, over one whose connections are not. Confined to the loop.
 ///
-/// New settings count for new connections; open ones go on with those that they began with.
+/// New settings count for new connections; open ones continue with those that they began with.
 public final class TLSNetwork: Network {
     private let inner: any Network
     private let clock: any Clock

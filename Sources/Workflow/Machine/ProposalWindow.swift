@@ -2,7 +2,7 @@ import DequeModule
 import RaftoralBase
 
 /// Which proposals of one life of one node have been applied: a bitmap that slides along with the sequence
-/// numbers. Bounded, because sequences may be missing for ever: proposals get lost with the leader that had them.
+/// numbers. Bounded, because sequences may be missing permanently: proposals get lost with the leader that had them.
 struct ProposalWindow: Equatable {
     enum Admission: Equatable { case new, seen, tooOld }
 

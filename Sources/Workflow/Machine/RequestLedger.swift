@@ -166,7 +166,7 @@ extension RequestLedger {
         }
     }
 
-    /// One that remembers nothing and goes on from there.
+    /// One that remembers nothing and continues from there.
     init(checkedFirst first: UInt64) throws(MalformedBytes) {
         guard first % UInt64(Self.chunkEntryCount) == 0, first < 1 << 62 else {
             throw MalformedBytes(offset: 0, expected: "the beginning of a chunk of requests")

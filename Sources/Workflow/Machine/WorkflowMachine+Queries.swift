@@ -4,7 +4,7 @@ import RaftoralBase
 public struct WorkflowPage {
     /// Newest first.
     public var runs: [WorkflowRun]
-    /// Where the next page goes on; nil on the last one. A page may be short, even empty, and not be the last.
+    /// Where the next page continues; nil on the last one. A page may be short, even empty, and not be the last.
     public var next: RunID?
 }
 

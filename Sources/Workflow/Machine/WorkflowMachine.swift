@@ -46,7 +46,7 @@ public final class WorkflowMachine {
     /// Nil as long as nobody follows.
     var changes: MachineChanges?
 
-    /// An injected bug, for tests only: earlier owners of a run may go on.
+    /// An injected bug, for tests only: earlier owners of a run may continue.
     @_spi(Injected) public var ignoresEpochs = false
     /// Likewise: only the newest request is recognised when it is repeated.
     @_spi(Injected) public var forgetsRequests = false

@@ -18,7 +18,7 @@ typealias WaitID = UInt64
 
 /// One node's execution of a run in one epoch: the user's function, replayed against the recorded history.
 ///
-/// Positions are claimed in the order of the calls. What is recorded is told to the function one record at a time, in
+/// Positions are claimed in the order of the calls. What is recorded is delivered to the function one record at a time, in
 /// the order of the log, and each only when the function has come to rest after the one before: so the function
 /// takes the same way whenever and wherever it is executed, parallel steps included.
 final class RunExecution {
@@ -220,7 +220,7 @@ final class RunExecution {
         }
     }
 
-    /// Stops here until a human has looked: the code cannot go on from what is recorded.
+    /// Stops here until a human has looked: the code cannot continue from what is recorded.
     func stall(_ reason: String) {
         guard isRunning else { return }
         state = .concluding

@@ -4,7 +4,7 @@ import RaftoralBase
 /// Runs the jobs of one run's tasks, first come first served, on the loop.
 ///
 /// A queue of its own makes two things possible that replay depends on. What the run's tasks do next depends only on
-/// what the run was told, not on what else the loop is doing; and it is known when the run has come to rest, so
+/// what the run has received, not on what else the loop is doing; and it is known when the run has come to rest, so
 /// that it can be told one thing at a time.
 final class RunExecutor: TaskExecutor {
     enum Item {

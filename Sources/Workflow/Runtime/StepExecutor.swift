@@ -70,7 +70,7 @@ private func offLoop(
 
 /// Workflow code that has the loop at the moment. Asked for on any thread.
 package struct LoopOccupant: Sendable {
-    /// Another one for each piece of code: the same one twice says that it goes on.
+    /// Another one for each piece of code: the same one twice says that it continues.
     package var piece: UInt64
     package var run: RunID
     package var workflowID: String

@@ -20,12 +20,12 @@ public protocol Workflow: Sendable {
     /// Errors of `run` and its steps that callers tell apart. They arrive as they were thrown, and a step that throws one is not tried
     /// again: it is an answer, like a declined card. All other errors are tried again, and arrive as text.
     associatedtype Failure: Error & Codable = Never
-    /// What the run reports while it goes on: `Context.report`.
+    /// What the run reports while it continues: `Context.report`.
     associatedtype Progress: Codable & Sendable = Never
 
     /// By which the cluster knows it. The name of the type, unless said otherwise.
     static var workflowType: String { get }
-    /// From 1. Runs go on with the version that they began with: keep it registered, and give changed steps a new one.
+    /// From 1. Runs continue with the version that they began with: keep it registered, and give changed steps a new one.
     static var version: UInt32 { get }
 
     func run(_ input: Input, _ context: TypedWorkflowContext<Self>) async throws -> Output
@@ -54,7 +54,7 @@ public final class TypedWorkflowContext<W: Workflow>: WorkflowContext, @unchecke
     }
 }
 
-/// Something that a run can be told while it goes on. Declare it once, for those who send it and for the workflow that waits for it:
+/// Something that a run can be told while it continues. Declare it once, for those who send it and for the workflow that waits for it:
 ///
 /// ```swift
 /// static let approval = Signal<Approval>("approval")

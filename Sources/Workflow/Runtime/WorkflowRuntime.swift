@@ -11,7 +11,7 @@ public enum ProposalOutcome: Equatable, Sendable {
 
 /// Executes the runs that this life of this node owns. Confined to the loop.
 ///
-/// It follows the machine: whatever effects say, what it does depends on what the machine holds when it is told. So it
+/// It follows the machine: whatever effects say, what it does depends on what the machine holds when it is notified. So it
 /// does not matter whether effects come one by one or after a whole batch has been applied.
 public final class WorkflowRuntime {
     private let ownLimits: WorkflowLimits

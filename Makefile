@@ -20,7 +20,7 @@ SWIFT_BUILD = swift build -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURAT
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: fuzz
+.PHONY: fuzz public-api
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-workflows kills-temporal kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist certs clean
 
@@ -121,13 +121,17 @@ bench-cluster: build ## replicated writes, reads, failover and start, compared w
 bench-durability: build ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk)
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/durability.py
 
-check: deps ## import directions, formatting, forbidden calls, generated code, documents, scripts
+check: deps ## import directions, dead files, words, public API, formatting, forbidden calls, generated code, documents, scripts
 	@scripts/check-imports.sh
+	@python3 -B scripts/check_sources.py
 	@swift format lint --strict --recursive Sources Tests Examples Package.swift
 	@scripts/generate-proto.sh --check
 	@scripts/check-docs.sh
 	@scripts/check-scripts.sh
-	@echo "check: imports, formatting, generated code, documents and scripts are in order"
+	@echo "check: imports, sources, formatting, generated code, documents and scripts are in order"
+
+public-api: ## write the list of public declarations, docs/public-api.txt
+	@python3 -B scripts/check_sources.py --write
 
 format: ## format all Swift sources
 	@swift format --in-place --recursive Sources Tests Examples Package.swift

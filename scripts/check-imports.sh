@@ -73,13 +73,6 @@ for call in "${!calls[@]}"; do
         failed=1
     fi
 done
-long=$(git ls-files 'Sources/*.swift' 'Tests/*.swift' 'CSystemShims/*.c' | grep -vE 'pb-c|descriptors\.c|\.pb\.swift' | xargs -r wc -l \
-    | awk '$2 != "total" && $1 > 800 {print "  " $1 " lines: " $2}')
-if [ -n "$long" ]; then
-    echo "files over 800 lines:" >&2
-    echo "$long" >&2
-    failed=1
-fi
 traps=$(grep -rnE 'try!|fatalError\(|usleep\(|Thread\.sleep|as! ' Sources --include='*.swift' || true)
 if [ -n "$traps" ]; then
     echo "forbidden calls:" >&2

@@ -1,0 +1,49 @@
+"""scripts/check_sources.py finds each kind of mistake in source files."""
+
+import subprocess
+import sys
+
+import pytest
+from reference_data import REPOSITORY
+
+CLOCK = "Sources/Base/Clock.swift"
+SOUND = {
+    "Sources/Raftoral/PublicNames.swift": "public typealias Clock = RaftoralBase.Clock\n",
+    CLOCK: "// Time.\npublic struct Clock {\n    public func wait(\n        for time: Int\n    ) {}\n    func tick() {}\n}\n",
+    "docs/public-api.txt": "Clock: func wait(for time: Int)\nClock: struct Clock\nClock: typealias Clock\n",
+    "scripts/run.sh": "true\n",
+    "Makefile": "scripts/run.sh\n",
+}
+
+
+def check(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    done = subprocess.run(
+        [sys.executable, REPOSITORY / "scripts/check_sources.py", folder], capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stderr
+
+
+def test_sound_sources_pass(tmp_path):
+    assert check(tmp_path, SOUND) == (0, "")
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "message"),
+    [
+        (CLOCK, "// Time.", "\n" * 494, "501 lines"),
+        (CLOCK, "Time.", "Time goes on.", "Clock.swift:1: 'goes on'"),
+        (CLOCK, "tick", "letGo", "Clock.swift:6: 'letGo'"),
+        (CLOCK, "func tick", "public func tick", "'Clock: func tick()' is new"),
+        (CLOCK, "Int", "Double", "'Clock: func wait(for time: Int)' is gone"),
+        ("Sources/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
+        ("Sources/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
+        ("Makefile", "run.sh", "", "run.sh: no other file names"),
+    ],
+    ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script"],
+)
+def test_a_mistake_is_named(tmp_path, name, old, new, message):
+    code, printed = check(tmp_path, SOUND | {name: SOUND.get(name, "").replace(old, new)})
+    assert code == 1 and message in printed

@@ -14,8 +14,10 @@ COUNT ?= 100
 # have them.
 UNCHECKED = -Xswiftc -enforce-exclusivity=unchecked
 # With the Swift runtime within, a node takes less memory and starts sooner.
-RELEASE = --static-swift-stdlib $(UNCHECKED)
-SWIFT_BUILD = swift build -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
+# Debug information takes 15 % of the build. Backtraces and profiles name functions without it; DEBUG_INFO=dwarf adds lines.
+DEBUG_INFO ?= none
+RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED)
+SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
 # Whole seeds are code of all modules at once: what one module inlines from another counts.
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
@@ -33,7 +35,10 @@ deps: ## install the Debian packages that are missing
 build: deps ## build the raftoral program (release)
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product raftoral)
 
-cluster: build ## run NODES local nodes, workflows on them, and show their status
+# The packages of the example worker are installed with the processor time that the build leaves.
+cluster: deps ## run NODES local nodes, workflows on them, and show their status
+	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
+	@$(MAKE) --no-print-directory build
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT)
 
 cluster-stop: ## stop the local cluster and delete its data

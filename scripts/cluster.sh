@@ -75,7 +75,7 @@ leader_address() {
 # An ordinary Temporal worker and a client of it. Python's packages are installed the first time.
 run_temporal_example() { # ADDRESS
     local python worker code=0 log=$root/worker.log
-    if ! python=$(PIP_RETRIES=0 PIP_TIMEOUT=5 scripts/venv.sh 2>/dev/null); then
+    if ! python=$(PIP_RETRIES=0 PIP_TIMEOUT=5 scripts/venv.sh Examples 2>/dev/null); then
         say "Examples/Python is skipped: 'scripts/venv.sh' cannot install its packages"
         return
     fi

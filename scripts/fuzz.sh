@@ -8,7 +8,7 @@ targets=("$@")
 ((${#targets[@]})) || targets=(http2 grpc gzip messages peers snapshots log)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
-swift build --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||
+scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
 [ -z "${BUILD_ONLY:-}" ] || exit 0
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.." || exit
 jobs=$(nproc)
 . scripts/parts.sh
 
-build() { swift build --build-tests -j "$jobs"; }
+build() { scripts/swift-build.sh --build-tests -j "$jobs"; }
 
 xctest() { swift test --skip-build; }
 

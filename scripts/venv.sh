@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
 # Makes .venv with the Python packages that the tests and Examples/Python use, once; prints the path of its python.
+#   venv.sh [Examples]    only what Examples/Python uses
 set -euo pipefail
 cd "$(dirname "$0")/.."
-requirements=(Tests/Python/requirements.txt Examples/Python/requirements.txt)
-stamp=.venv/.installed
+(($#)) || set -- Tests Examples
 # Of two callers one makes it, and the other waits.
 exec 9<Tests/Python/requirements.txt
 flock 9
-if ! cat "${requirements[@]}" | cmp -s - "$stamp"; then
-    python3 -m venv .venv >&2
-    .venv/bin/pip install --quiet --disable-pip-version-check "${requirements[@]/#/--requirement=}" >&2
-    cat "${requirements[@]}" >"$stamp"
-fi
+for folder in "$@"; do
+    requirements=$folder/Python/requirements.txt stamp=.venv/.installed-$folder
+    cmp -s "$requirements" "$stamp" && continue
+    [ -x .venv/bin/pip ] || python3 -m venv .venv >&2
+    # The SDK of the examples limits the versions of what the tests use.
+    .venv/bin/pip install --quiet --disable-pip-version-check -r "$requirements" -r Examples/Python/requirements.txt >&2
+    cp "$requirements" "$stamp"
+done
 echo "$PWD/.venv/bin/python"

@@ -24,7 +24,7 @@ SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-workflows kills-temporal kills-orders polls-temporal check format proto
-.PHONY: cluster cluster-stop failover dist certs clean
+.PHONY: cluster cluster-stop failover dist certs reference clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | sort | expand -t 26
@@ -143,6 +143,12 @@ format: ## format all Swift sources
 
 proto: deps ## generate code from proto/
 	@scripts/generate-proto.sh
+
+reference: deps ## the reference of the Swift API, as web pages in .build/reference
+	@RAFTORAL_REFERENCE=1 swift package --scratch-path .build/reference-build --allow-writing-to-directory .build/reference \
+		generate-documentation --target Raftoral --target RaftoralWorkflow --enable-experimental-combined-documentation \
+		--output-path .build/reference --transform-for-static-hosting
+	@echo "see them by: python3 -m http.server -d .build/reference, at /documentation"
 
 certs: ## create a CA and certificates in .certs, to try TLS
 	@scripts/certs.sh

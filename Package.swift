@@ -251,6 +251,11 @@ let package = Package(
     ]
 )
 
+// `make reference` only: programs that use the library need no generator of documents.
+if Context.environment["RAFTORAL_REFERENCE"] != nil {
+    package.dependencies.append(.package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0"))
+}
+
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
     package.targets.append(

@@ -26,7 +26,7 @@ SMALLEST = {
 }
 # Covered by `make test` itself, by test_cluster_script.py and by test_what_the_blocks_show; the rest run no program of ours.
 ELSEWHERE = {"test", "check", "build", "fuzz", "cluster", "failover", "cluster-stop", "certs"}
-NO_PROGRAM = {"help", "deps", "format", "proto", "clean"}
+NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference"}
 
 
 @pytest.mark.parametrize("target", SMALLEST)

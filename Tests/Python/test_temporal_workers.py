@@ -1,12 +1,14 @@
 """Workers of the official SDK report themselves, and any node lists them."""
 
 import asyncio
+from datetime import timedelta
 
 import pytest
 from nodes import PATIENCE, leader_and_followers
 from temporalio import activity
-from temporalio.api.workflowservice.v1 import DescribeWorkerRequest, ListWorkersRequest
+from temporalio.api.workflowservice.v1 import CountWorkersRequest, DescribeWorkerRequest, ListWorkersRequest
 from temporalio.client import Client
+from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError
 from temporalio.worker import Worker
 
@@ -18,6 +20,7 @@ async def nothing():
 
 def test_workers_are_listed_until_they_shut_down(processes):
     _, (one, other) = leader_and_followers(processes.cluster(3))
+    runtime = Runtime(telemetry=TelemetryConfig(), worker_heartbeat_interval=timedelta(seconds=1))
 
     async def body():
         service = (await Client.connect(other.address)).workflow_service
@@ -26,11 +29,13 @@ def test_workers_are_listed_until_they_shut_down(processes):
             return await service.list_workers(ListWorkersRequest(namespace="default", **request))
 
         async def worker(queue):
-            return Worker(await Client.connect(one.address), task_queue=queue, activities=[nothing], identity=f"of {queue}")
+            client = await Client.connect(one.address, runtime=runtime)
+            return Worker(client, task_queue=queue, activities=[nothing], identity=f"of {queue}")
 
         async with await worker("a"), await worker("b"):
             while len((await listed()).workers) < 2:
                 await asyncio.sleep(0.1)
+            assert (await service.count_workers(CountWorkersRequest(namespace="default"))).count == 2
             first = await listed(page_size=1)
             second = await listed(page_size=1, next_page_token=first.next_page_token)
             assert sorted(found.task_queue for found in [*first.workers, *second.workers]) == ["a", "b"]

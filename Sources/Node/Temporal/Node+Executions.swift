@@ -171,6 +171,7 @@ extension Node {
         case TemporalWorkflowServicePath.shutdownWorker: decode(service.shutdownWorker)
         case TemporalWorkflowServicePath.recordWorkerHeartbeat: decode(service.recordWorkerHeartbeat)
         case TemporalWorkflowServicePath.listWorkers: decode(service.listWorkers)
+        case TemporalWorkflowServicePath.countWorkers: decode(service.countWorkers)
         case TemporalWorkflowServicePath.describeWorker: decode(service.describeWorker)
         case TemporalWorkflowServicePath.respondQueryTaskCompleted: decode(service.respondQueryTaskCompleted)
         case TemporalWorkflowServicePath.queryWorkflow: decode(service.queryWorkflow)

@@ -136,10 +136,4 @@ extension TemporalService {
             }
         }
     }
-
-    /// Workers report themselves only to servers that say they want it (`worker_heartbeats`): this one knows of none.
-    func countWorkers(_ call: any ServiceCall, _ request: Temporal.CountWorkersRequest) {
-        guard check(request.namespace, call) else { return }
-        call.respond(Temporal.CountWorkersResponse())
-    }
 }

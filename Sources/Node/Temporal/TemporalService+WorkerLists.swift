@@ -47,6 +47,14 @@ extension TemporalService {
         call.respond(response)
     }
 
+    func countWorkers(_ call: any ServiceCall, _ request: Temporal.CountWorkersRequest) {
+        guard let dispatcher = leadingDispatcher(for: call, Path.countWorkers, request, in: request.namespace),
+            let filter = filter(request.query, call)
+        else { return }
+        let count = dispatcher.workers.workers(after: "", now: dispatcher.now).count { filter.matches($0.heartbeat) }
+        call.respond(Temporal.CountWorkersResponse(count: Int64(count)))
+    }
+
     func describeWorker(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerRequest) {
         guard let dispatcher = leadingDispatcher(for: call, Path.describeWorker, request, in: request.namespace) else {
             return

@@ -10,16 +10,17 @@ extension Execution {
     func signal(
         _ request: Temporal.SignalWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        if !request.requestID.isEmpty, !change.injectedBugs.forgetsSignals {
+        let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.forgetsSignals
+        if isRemembered {
             if state.signalRequestIDs.contains(request.requestID) { return .done }
             guard state.signalRequestIDs.count < Self.signalCountMax else {
                 throw .invalid("the workflow has got \(Self.signalCountMax) signals, which is all that it may get")
             }
-            state.signalRequestIDs.append(request.requestID)
         }
         if isFunction, history.bytes.count + request.input.count > change.limits.historyByteCountPerRunMax {
             throw .invalid("the workflow's history has \(history.bytes.count) bytes, and no space for the signal")
         }
+        if isRemembered { state.signalRequestIDs.append(request.requestID) }
         record([.workflowExecutionSignaledEventAttributes(request.attributes)], &change)
         return .done
     }

@@ -116,6 +116,17 @@ final class FunctionUpdateTests: XCTestCase {
         XCTAssertTrue(outcome("a").hasPrefix("Workflow Update failed because the Workflow completed"), outcome("a"))
     }
 
+    func test_aSignalThatAFullHistoryRefusedIsRefusedAgain() {
+        limits.historyByteCountPerRunMax = 1000
+        let signal = Temporal.SignalWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w"), signalName: "s",
+            input: Payload(data: .init(repeating: 49, count: 1000)).list, requestID: "r")
+        for _ in 0..<2 {
+            let result = machine.apply(.signal(.init(request: signal)), context, limits).result
+            guard case .refused(.invalid) = result else { return XCTFail("\(result)") }
+        }
+    }
+
     func test_aFullHistoryTakesNoUpdate() {
         limits.historyByteCountPerRunMax = 1000
         let refused = update("a", "address", String(repeating: "1", count: 1000))

@@ -159,6 +159,7 @@ public final class ExecutionMachine {
             return update(run, &change) { $0.advance(&$1) }
         case .update(let asked):
             let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
+            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "") { try requireSpace(change) }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.admit(asked.request, &change)
                 return .updating(run.id.index)

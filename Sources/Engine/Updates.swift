@@ -14,7 +14,11 @@ extension Execution {
         let updateID = request.meta?.updateID ?? ""
         if state.updates.contains(where: { $0.updateID == updateID }) { return }
         guard isRunning else { throw .notFound("workflow execution already completed") }
-        guard state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax else {
+        // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
+        guard
+            state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
+                || function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
+        else {
             throw .exhausted(
                 "limit on number of concurrent in-flight updates has been reached (\(Self.openUpdateCountMax))")
         }

@@ -127,6 +127,23 @@ final class FunctionUpdateTests: XCTestCase {
         }
     }
 
+    func test_aFullStateTakesOnlyRepeatedUpdates() {
+        XCTAssertEqual(update("a", "address", "1"), .updating(1))
+        limits.stateByteCountMax = machine.byteCount
+        XCTAssertEqual(update("a", "address", "1"), .updating(1))
+        guard case .refused(.exhausted) = update("b", "address", "1") else { return XCTFail("it is taken") }
+    }
+
+    func test_unwantedUpdatesDoNotKeepOutTheAwaitedOne() {
+        wait(0, "address")
+        for number in 0..<Execution.openUpdateCountMax {
+            XCTAssertEqual(update("\(number)", "typo", "1"), .updating(1))
+        }
+        guard case .refused(.exhausted) = update("more", "typo", "1") else { return XCTFail("it is taken") }
+        XCTAssertEqual(update("a", "address", "2"), .updating(1))
+        XCTAssertEqual(value(0), "2")
+    }
+
     func test_aFullHistoryTakesNoUpdate() {
         limits.historyByteCountPerRunMax = 1000
         let refused = update("a", "address", String(repeating: "1", count: 1000))

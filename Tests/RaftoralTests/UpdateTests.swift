@@ -89,6 +89,10 @@ final class UpdateTests: LoopTestCase {
                 try await run.update(Delivery.address, "")
             }
             XCTAssertEqual(empty, .refused("the address is empty"))
+            let long = await Self.error { () async throws(WorkflowRunError<AddressError>) in
+                try await run.update(UpdateDefinition<Int, Int>(String(repeating: "n", count: 513)), 1)
+            }
+            XCTAssertEqual(long?.description.contains("at most 512 bytes"), true)
             await node.shutdown()
 
             node = try await nodes.start(workflows: { $0.register(Delivery()) })

@@ -54,6 +54,11 @@ extension WorkflowService {
     func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
         let texts = [request.name, request.requestID]
+        let byteCountMax = node.limits.workflow.identifierByteCountMax
+        guard texts.allSatisfy({ $0.utf8.count <= byteCountMax }) else {
+            return call.fail(
+                .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
+        }
         find(request.workflowID, request.runID, texts, call) { execution in
             let input = Temporal.Input(name: request.name, args: (request.input ?? .null).list)
             let update = Temporal.UpdateWorkflowExecutionRequest(

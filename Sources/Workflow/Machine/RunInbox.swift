@@ -22,13 +22,17 @@ struct RunInbox {
 
     /// The place that gets the message. Nil: nobody waits for it, and it is kept.
     mutating func receive(_ message: Message) -> UInt32? {
-        guard let wait = waits.firstIndex(where: { $0.kind == message.kind && $0.name.isExactly(message.name) }) else {
+        guard let wait = firstWait(for: message.kind, message.name) else {
             messages.append(message)
             return nil
         }
         let position = waits.remove(at: wait).position
         didTake(message, at: position)
         return position
+    }
+
+    func firstWait(for kind: HistoryEventKind, _ name: String) -> Int? {
+        waits.firstIndex { $0.kind == kind && $0.name.isExactly(name) }
     }
 
     /// The oldest message that the place asks for. Nil: it waits.

@@ -232,6 +232,8 @@ extension WorkflowRun {
         return position
     }
 
+    package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }
+
     /// The id of the update that the record answers. Nil: it answers none that is open.
     package func update(answeredBy record: HistoryEvent) -> String? {
         guard record.kind == .answer else { return nil }

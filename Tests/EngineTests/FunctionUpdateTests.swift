@@ -144,6 +144,23 @@ final class FunctionUpdateTests: XCTestCase {
         XCTAssertEqual(value(0), "2")
     }
 
+    func test_anEndedRunKeepsItsLastValuesWithoutItsRecords() throws {
+        for (position, key) in ["total", "progress", "total"].enumerated() {
+            apply(
+                .checkpoint(
+                    .init(
+                        run: run, epoch: 1, position: UInt32(position), kind: .variable, key: key,
+                        value: Payload(data: [UInt8(position)]))))
+        }
+        apply(.end(.init(run: run, epoch: 1, status: .completed)))
+        for _ in 0..<2 {
+            XCTAssertEqual(machine.function(run)?.records, [])
+            XCTAssertEqual(machine.function(run)?.published("total")?.data, [2])
+            XCTAssertEqual(machine.function(run)?.progress?.value?.data, [1])
+            try restore()
+        }
+    }
+
     func test_aFullHistoryTakesNoUpdate() {
         limits.historyByteCountPerRunMax = 1000
         let refused = update("a", "address", String(repeating: "1", count: 1000))

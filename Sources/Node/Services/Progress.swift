@@ -13,7 +13,7 @@ extension WorkflowService {
             let found = try find(machine, workflowID: request.workflowID, runID: request.runID)
             guard found.hasHistory else { throw found.isTooOld }
             let known = request.afterLogIndex
-            if let answer = progress(of: machine.wholeRun(found.id) ?? found, after: known) { return answer }
+            if let answer = progress(of: found, after: known) { return answer }
             guard !call.isCancelled else { return nil }
             guard node.runWaiters.count < node.limits.node.pendingResultCountMax else {
                 throw GRPCStatus(
@@ -21,7 +21,7 @@ extension WorkflowService {
             }
             let index = found.id.index
             let key = node.runWaiters.add(index) { _ in
-                guard let run = group.workflows?.wholeRun(found.id) else {
+                guard let run = group.workflows?.run(found.id) else {
                     call.fail(.notFound, "run '\(found.id)' ended and is not remembered any more")
                     return true
                 }
@@ -47,7 +47,7 @@ extension WorkflowService {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the query's name is empty") }
         node.read(group, stale: false, for: call) { machine throws(GRPCStatus) in
             let found = try find(machine, workflowID: request.workflowID, runID: request.runID)
-            return QueryWorkflowResponse(value: (machine.wholeRun(found.id) ?? found).published(request.name)).encoded()
+            return QueryWorkflowResponse(value: found.published(request.name)).encoded()
         }
     }
 

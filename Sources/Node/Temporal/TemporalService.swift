@@ -177,7 +177,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
                     return call.respond(
                         Temporal.QueryWorkflowResponse(queryRejected: Temporal.QueryRejected(status: run.state.status)))
                 }
-                if let function = run.wholeFunction { return answer(call, query, of: function) }
+                if let function = run.function { return answer(call, query, of: function) }
                 guard dispatcher.isLeading else {
                     return node.forwardToLeader(
                         call, TemporalWorkflowServicePath.queryWorkflow, request.encoded(), in: group)

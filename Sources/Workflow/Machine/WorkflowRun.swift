@@ -132,6 +132,8 @@ public final class WorkflowRun {
     package var cancelReason = ""
     private var inbox = RunInbox()
     private var progressPosition: UInt32?
+    /// The last value of each variable, once the records are dropped.
+    private var lastValues: [String: HistoryEvent] = [:]
 
     package init(_ start: Command.Start, _ context: ApplyContext) {
         id = RunID(group: context.group, index: context.index)
@@ -194,12 +196,12 @@ extension WorkflowRun {
     /// The variable by which a function reports its progress.
     package static let progressKey = "progress"
 
-    /// What the function has reported last. Nil: nothing, or it is only in the history any more.
-    package var progress: HistoryEvent? { progressPosition.flatMap { record(at: $0) } }
+    /// What the function has reported last. Nil: nothing.
+    package var progress: HistoryEvent? { progressPosition.flatMap { record(at: $0) } ?? lastValues[Self.progressKey] }
 
     /// The newest value of a variable of the run: the answer to a query of this name.
     package func published(_ name: String) -> Payload? {
-        records.last { $0.kind == .variable && $0.key == name && $0.failure.isEmpty }?.value
+        (lastValues[name] ?? records.last { $0.isValue && $0.key == name })?.value
     }
 
     package func insert(_ record: HistoryEvent) {
@@ -269,6 +271,7 @@ extension WorkflowRun {
     /// The history has them.
     package func dropRecords() {
         droppedRecordCount += records.count
+        for record in records where record.isValue { lastValues[record.key] = record }
         records = []
         inbox = RunInbox()
     }
@@ -277,6 +280,8 @@ extension WorkflowRun {
 extension HistoryEvent {
     /// Names an answer to the update that was received at `position`.
     static func answerKey(_ update: String, at position: UInt32) -> String { "\(position)/\(update)" }
+
+    fileprivate var isValue: Bool { kind == .variable && failure.isEmpty }
 
     fileprivate var answeredPosition: UInt32? { UInt32(key.prefix { $0 != "/" }) }
 }

@@ -28,6 +28,8 @@ final class TestCluster {
     }
 
     let loop = TestLoop()
+    /// Runs the steps of the thread pool only when the test says so.
+    let threads: TestLoop?
     let clock = TestClock()
     var limits = WorkflowLimits()
     var registry: WorkflowRegistry
@@ -41,7 +43,11 @@ final class TestCluster {
     /// The proposal is applied, and its proposer is told that it failed.
     var losesAnswer: ((Command) -> Bool)?
 
-    init(nodeCount: Int = 3, limits: WorkflowLimits = WorkflowLimits(), registry: WorkflowRegistry) {
+    init(
+        nodeCount: Int = 3, limits: WorkflowLimits = WorkflowLimits(), registry: WorkflowRegistry,
+        threads: TestLoop? = nil
+    ) {
+        self.threads = threads
         self.limits = limits
         self.registry = registry
         for index in 1...nodeCount {
@@ -57,7 +63,7 @@ final class TestCluster {
         let id = node.id
         let runtime = WorkflowRuntime(
             node: id, incarnation: node.incarnation, runs: node.machine, registry: registry, executor: loop,
-            clock: clock, random: SeededRandom(seed: id.rawValue), limits: limits
+            stepExecutor: threads, clock: clock, random: SeededRandom(seed: id.rawValue), limits: limits
         ) { [unowned self] command, completion in
             propose(command, from: id, completion)
         }

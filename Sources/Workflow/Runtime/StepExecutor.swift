@@ -65,6 +65,8 @@ private func offLoop(
     _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken
 ) async throws -> Payload {
     withUnsafeCurrentTask { task in invariant(task != nil, "the body of a step runs in a task") }
+    // It may have waited for a thread until its step had timed out and was undone, or until another node had the run.
+    try Task.checkCancellation()
     return try await body(token)
 }
 

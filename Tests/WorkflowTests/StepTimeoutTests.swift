@@ -3,7 +3,7 @@ import XCTest
 
 @testable import RaftoralWorkflow
 
-final class HeartbeatTests: XCTestCase {
+final class StepTimeoutTests: XCTestCase {
     /// A step with a timeout of 10 s that sends a heartbeat after each pause.
     private func run(pauses: String) throws -> (outcome: String, end: Nanoseconds) {
         var registry = WorkflowRegistry()
@@ -27,6 +27,22 @@ final class HeartbeatTests: XCTestCase {
         let (outcome, end) = try run(pauses: "[9,9,9,9]")
         XCTAssertEqual(outcome, "completed 4")
         XCTAssertEqual(end, .seconds(36))
+    }
+
+    func test_anAttemptThatTimedOutBeforeItGotAThreadNeverBegins() throws {
+        let ledger = Ledger()
+        var registry = WorkflowRegistry()
+        registry.register("pay") { (context: WorkflowContext, _: Int?) async throws in
+            try await context.step("charge", timeout: .seconds(1), on: .threadPool) { ledger.record("charged") }
+        }
+        let threads = TestLoop()
+        let cluster = TestCluster(registry: registry, threads: threads)
+        let run = try cluster.startRun("pay")
+        cluster.run()
+        XCTAssertEqual(try cluster.run(run).status, .failed)
+        threads.run()
+        cluster.run()
+        XCTAssertEqual(ledger.all, [])
     }
 
     func test_theTimeoutCountsFromTheLastHeartbeat() throws {

@@ -70,6 +70,7 @@ final class RunExecution {
     private var runWaitCount = 0
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
     var openWaits: Set<UInt32> = []
+    var messageWaits = MessageWaits()
 
     private static let firstDelayID: WaitID = 1 << 32
     /// Stands in the deliveries for the request to end.
@@ -180,6 +181,19 @@ final class RunExecution {
         }
     }
 
+    /// As `record(at:)`, for a signal or an update. It may return what a cancelled wait of the same name got.
+    func message(_ kind: HistoryEventKind, _ name: String, at position: UInt32) async throws -> HistoryEvent {
+        var received: HistoryEvent?
+        for earlier in messageWaits.begin(kind, name, at: position) { recordEvent(at: earlier) }
+        defer {
+            messageWaits.end(at: position, received: received)
+            if isRunning { recordEvent(at: position) }
+        }
+        let record = try await record(at: position)
+        received = record
+        return record
+    }
+
     func makeDelayID() -> WaitID {
         nextDelayID += 1
         return nextDelayID - 1
@@ -234,7 +248,9 @@ final class RunExecution {
 
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
-        guard waits[WaitID(position)] != nil, let record = run.record(at: position), !record.isPending else { return }
+        guard waits[WaitID(position)] != nil || messageWaits.abandoned.contains(position),
+            let record = run.record(at: position), !record.isPending
+        else { return }
         if deliveries.insert(Delivery(index: record.index, position: position)) {
             executor.scheduler.wake(executor)
         }
@@ -249,8 +265,9 @@ final class RunExecution {
                 for position in openWaits.sorted() { cancel(WaitID(position)) }
                 return true
             }
-            guard case .record(let continuation) = waits.removeValue(forKey: WaitID(next.position)),
-                let record = run.record(at: next.position)
+            guard let record = run.record(at: next.position),
+                let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
+                case .record(let continuation) = waits.removeValue(forKey: WaitID(receiver))
             else { continue }
             continuation.resume(returning: record)
             return true

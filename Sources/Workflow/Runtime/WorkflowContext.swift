@@ -193,6 +193,7 @@ public class WorkflowContext: @unchecked Sendable {
         if !execution.isRecorded(position), !execution.isBeforeCancellation {
             execution.propose(command(execution.id, execution.epoch, position), at: position)
         }
+        if kind.isMessage { return try await execution.message(kind, key, at: position) }
         return try await execution.record(at: position)
     }
 

@@ -47,7 +47,7 @@ struct ServeCommand: ParsableCommand {
     @Flag(
         help: """
             If the data of this node is damaged, delete it, and join the cluster of --peers again under a new id. \
-            Undamaged data is never deleted.
+            The same holds for a copy that the members refuse. No other data is deleted.
             """)
     var repairFromPeers = false
 

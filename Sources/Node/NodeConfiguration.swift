@@ -21,7 +21,7 @@ public struct NodeConfiguration: Sendable {
     public var dataDirectory: String
     public var discoveryTimeoutSeconds: UInt64
     /// When the data is damaged: drop it, and fetch it again from the cluster of `peers` as a new member. Data that is
-    /// not damaged is never dropped.
+    /// neither damaged nor a copy that the members refuse is never dropped.
     public var repairsFromPeers = false
     /// The name by which other machines know this one, for a wildcard bind.
     public var hostName: String

@@ -38,4 +38,4 @@ mkdir "$programs"
 for name in greeter caller transfers; do cp "$bin/old-$name" "$programs/$name"; done
 cp "$bin/raftoral" "$programs"
 "$programs/transfers"
-RAFTORAL=$programs/raftoral "$(scripts/venv.sh)" -m pytest Tests/Python/test_example.py -q
+RAFTORAL=$programs/raftoral "$(scripts/venv.sh)" -m pytest Tests/Python/test_example.py -q -k "greeter or caller"

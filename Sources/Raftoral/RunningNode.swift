@@ -57,7 +57,7 @@ public final class RunningNode: WorkflowClient {
     /// - Parameters:
     ///   - disk: `MemoryDisk()` keeps nothing.
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
-    ///   - security: files of TLS and access; none: cleartext, and everybody may do everything. Changes of the files count
+    ///   - files: of TLS and access; none: cleartext, and everybody may do everything. Changes of the files count
     ///     within seconds.
     ///   - register: puts in the workflows that this node can execute. A run of a workflow that a node does not know
     ///     waits there; so register the same ones on all nodes.

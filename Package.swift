@@ -152,7 +152,14 @@ let package = Package(
         module(
             "Lifecycle",
             ["Raftoral", .product(name: "ServiceLifecycle", package: "swift-service-lifecycle")] + node),
-        program("raftoral", "Sources/CommandLine", ["Raftoral", arguments, logging] + node),
+        module(
+            "ClientCommands",
+            [
+                "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
+                "RaftoralTransport", "RaftoralProtobuf",
+                "RaftoralMessages", "RaftoralAccess", "RaftoralClusterClient", "RaftoralReactor", arguments,
+            ]),
+        program("raftoral", "Sources/CommandLine", ["Raftoral", "RaftoralClientCommands", arguments, logging] + node),
 
         // The real node over virtual time, a fake network and fake disks: docs/simulator.md.
         module(

@@ -31,7 +31,8 @@ declare -A own=(
     [Simulator]="Base|Raft|Workflow|Storage|StorageTesting|Transport|Messages|TemporalMessages|Engine|Protobuf|ClusterClient|Node"
     [SimulatorName]="Simulator"
     [SimulatorCommand]="Base|Simulator"
-    [CommandLine]="Base|Workflow|Storage|Transport|Messages|ClusterClient|Node|Reactor"
+    [ClientCommands]="Base|Telemetry|Workflow|Storage|Transport|Protobuf|Messages|Access|ClusterClient|Reactor"
+    [CommandLine]="Base|Workflow|Storage|Node|Reactor|ClientCommands"
 )
 declare -A others=(
     [Base]="Glibc"
@@ -50,6 +51,7 @@ declare -A others=(
     [Lifecycle]="Raftoral|ServiceLifecycle"
     [Simulator]="Logging|DequeModule|HeapModule|$libraries"
     [SimulatorCommand]="ArgumentParser|$libraries"
+    [ClientCommands]="ArgumentParser|$libraries"
     [CommandLine]="Raftoral|ArgumentParser|Logging|$libraries"
 )
 # Calls of a C library stand in one module only.

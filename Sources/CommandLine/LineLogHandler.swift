@@ -2,6 +2,7 @@ import ArgumentParser
 import FoundationEssentials
 import Logging
 import Raftoral
+import RaftoralClientCommands
 
 /// One line per event on standard error, as text or as JSON.
 struct LineLogHandler: LogHandler {

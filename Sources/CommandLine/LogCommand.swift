@@ -1,6 +1,7 @@
 import ArgumentParser
 import Raftoral
 import RaftoralBase
+import RaftoralClientCommands
 import RaftoralReactor
 import RaftoralNode
 import RaftoralStorage

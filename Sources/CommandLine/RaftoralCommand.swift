@@ -1,6 +1,7 @@
 import ArgumentParser
 import Raftoral
 import RaftoralBase
+import RaftoralClientCommands
 
 @main
 struct RaftoralCommand: ParsableCommand {
@@ -50,4 +51,16 @@ struct RaftoralCommand: ParsableCommand {
             BackupCommand.self, RestoreCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
+}
+
+struct WorkflowCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "workflow", abstract: "Start workflows and look at them.",
+        subcommands: WorkflowCommands.all + [ReplayCheck.self])
+}
+
+struct ClusterCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cluster", abstract: "Show the cluster and change it.",
+        subcommands: ClusterCommands.all + [Recover.self])
 }

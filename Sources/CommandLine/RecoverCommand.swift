@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import Raftoral
+import RaftoralClientCommands
 import RaftoralReactor
 import RaftoralNode
 
@@ -33,7 +34,7 @@ extension ClusterCommand {
             for line in recovery.report.lines { Console.out(line) }
             guard yes || isConfirmed() else { return "Not confirmed: nothing was changed.\n  • --yes confirms it." }
             let new = try await recovery.carryOut(
-                address: address, disk: disk, work: loop.work, randomSeed: SystemRandomNumberGenerator.seed())
+                address: address, disk: disk, work: loop.work, randomSeed: .random(in: .min ... .max))
             Console.out("✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID)")
             if let damage = recovery.runsLeftBehind {
                 Console.out("! Some ended runs are missing in the new cluster: \(damage)")

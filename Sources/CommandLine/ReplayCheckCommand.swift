@@ -1,5 +1,6 @@
 import ArgumentParser
 import Raftoral
+import RaftoralClientCommands
 import RaftoralWorkflow
 
 extension WorkflowCommand {

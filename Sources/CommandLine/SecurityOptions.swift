@@ -1,19 +1,6 @@
 import ArgumentParser
-import FoundationEssentials
 import Raftoral
-
-/// The files by which a node or a client speaks TLS.
-struct TLSOptions: ParsableArguments {
-    @Option(
-        help: "PEM file of the own certificate, with its intermediate certificates. Turns TLS on.")
-    var tlsCert: String?
-
-    @Option(help: "PEM file of the key of --tls-cert.")
-    var tlsKey: String?
-
-    @Option(help: "PEM file of the CAs to accept. Default: the system's CAs.")
-    var tlsCA: String?
-}
+import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
 struct SecurityOptions: ParsableArguments {
@@ -55,28 +42,3 @@ struct SecurityOptions: ParsableArguments {
 }
 
 extension TLSClientAuthentication: ExpressibleByArgument {}
-
-/// How a client command proves who it is, and which CAs it trusts.
-struct ClientSecurityOptions: ParsableArguments {
-    @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
-    var tls = false
-
-    @OptionGroup var own: TLSOptions
-
-    @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.")
-    var tokenFile: String?
-
-    var isTLS: Bool { tls || own.tlsCA != nil || own.tlsCert != nil }
-
-    /// `environment` with TLS and the credentials.
-    func applied(to environment: Environment) throws(SecurityFailure) -> Environment {
-        var files = ClientSecurityFiles()
-        files.isTLS = tls
-        files.trusted = own.tlsCA
-        files.certificate = own.tlsCert
-        files.key = own.tlsKey
-        files.token = tokenFile
-        return try files.applied(
-            to: environment, environmentToken: ProcessInfo.processInfo.environment["RAFTORAL_TOKEN"])
-    }
-}

@@ -3,6 +3,7 @@ import FoundationEssentials
 import Glibc
 import Logging
 import Raftoral
+import RaftoralClientCommands
 import RaftoralReactor
 import RaftoralWorkflow
 import RaftoralBase
@@ -210,10 +211,3 @@ private final class ServerProcess {
 }
 
 extension Logger.Level: @retroactive ExpressibleByArgument {}
-
-extension SystemRandomNumberGenerator {
-    static func seed() -> UInt64 {
-        var generator = SystemRandomNumberGenerator()
-        return generator.next()
-    }
-}

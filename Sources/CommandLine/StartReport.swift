@@ -1,4 +1,5 @@
 import Raftoral
+import RaftoralClientCommands
 import RaftoralNode
 
 /// The lines that a starting node prints.

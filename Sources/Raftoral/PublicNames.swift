@@ -3,6 +3,8 @@
 // A program sees the members of a type only when the module that declares them is imported too. One name of each module is
 // therefore imported as it is. All others are aliases: where a program imports a type of the same name from elsewhere,
 // the compiler says that the name is ambiguous, while an import of ours would silently win.
+import RaftoralAccess
+@_exported import struct RaftoralAccess.ClientSecurityFiles
 @_exported import struct RaftoralBase.HostPort
 import RaftoralClusterClient
 @_exported import func RaftoralClusterClient.nextNodeID
@@ -29,9 +31,17 @@ public typealias Node = RaftoralNode.Node
 public typealias NodeError = RaftoralNode.NodeError
 public typealias StartEvent = RaftoralNode.StartEvent
 public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer
+public typealias ClusterView = RaftoralClusterClient.ClusterView
 public typealias EventLoop = RaftoralReactor.EventLoop
 public typealias NodeID = RaftoralBase.NodeID
 public typealias GroupID = RaftoralBase.GroupID
+
+// MARK: - Files of certificates, tokens and roles
+
+public typealias SecurityFiles = RaftoralAccess.SecurityFiles
+public typealias SecurityFailure = RaftoralAccess.SecurityFailure
+public typealias LoadedSecurity = RaftoralAccess.LoadedSecurity
+public typealias SavedText = RaftoralAccess.SavedText
 
 // MARK: - Limits
 

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Glibc
-import Raftoral
+import RaftoralAccess
+import RaftoralBase
 import RaftoralReactor
+import RaftoralWorkflow
 
 /// The input of a workflow, from a flag or a file.
 enum WorkflowInput {

@@ -1,14 +1,14 @@
 import ArgumentParser
 import FoundationEssentials
-import Raftoral
+import RaftoralBase
+import RaftoralMessages
+import RaftoralWorkflow
 
-struct WorkflowCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "workflow", abstract: "Start workflows and look at them.",
-        subcommands: [
-            Start.self, Result.self, Describe.self, List.self, Signal.self, Cancel.self, Terminate.self,
-            ReplayCheck.self,
-        ])
+/// `raftoral workflow …`
+package enum WorkflowCommands {
+    package static let all: [any ParsableCommand.Type] = [
+        Start.self, Result.self, Describe.self, List.self, Signal.self, Cancel.self, Terminate.self,
+    ]
 
     struct Start: ClientCommand {
         static let configuration = CommandConfiguration(abstract: "Start a workflow.")

@@ -1,24 +1,24 @@
 import ArgumentParser
 import Glibc
-import Raftoral
-import RaftoralReactor
-import RaftoralNode
+import RaftoralBase
 import RaftoralMessages
 import RaftoralStorage
 
-struct BackupCommand: ClientCommand {
-    static let configuration = CommandConfiguration(
+package struct BackupCommand: ClientCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "backup", abstract: "Write all workflows and variables of a running cluster to a file.",
         discussion: """
             The file has everything that the cluster had acknowledged before the command began. It comes from the first \
             node of --address that can make it. It is a SQLite database: sqlite3 FILE 'SELECT * FROM workflows' shows \
             Swift workflows. 'raftoral restore' makes a new cluster from it.
             """)
-    @OptionGroup var options: ClientOptions
+    @OptionGroup package var options: ClientOptions
     @Option(help: "The file to write.") var out: String
     @Flag(help: "Replace the file if it exists.") var force = false
 
-    func run(_ client: ClusterClient) async throws(ClientFailure) {
+    package init() {}
+
+    package func run(_ client: ClusterClient) async throws(ClientFailure) {
         try await BackupWriter(client: client, out: out, force: force).write()
     }
 }
@@ -126,61 +126,5 @@ struct BackupWriter {
             default: throw ClientFailure("\(error)")
             }
         }
-    }
-}
-
-struct RestoreCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "restore", abstract: "Make a new cluster's first data directory from a backup.",
-        discussion: """
-            Then start that node as usual, without --bootstrap and --peers, and let any number of others join it. Running \
-            workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one.
-            """)
-    @Option(help: "The file that 'raftoral backup' has written.") var from: String
-    @Option(name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.")
-    var dataDirectory: String
-    @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
-    var address: HostPort
-
-    func run() throws {
-        try OfflineCommand.run { loop throws(NodeError) in
-            let outcome = try await ClusterRestore.restore(
-                from, into: dataDirectory, address: address, disk: FileDisk(), work: loop.work,
-                randomSeed: SystemRandomNumberGenerator.seed())
-            let new = outcome.identity
-            Console.out(
-                "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "
-                    + "\(outcome.runCount) runs and \(outcome.variableCount) variables of cluster "
-                    + outcome.info.clusterID)
-            Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
-            Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")
-            return nil
-        }
-    }
-}
-
-/// What works on the files of a stopped node.
-enum OfflineCommand {
-    private final class Outcome { var failure: String? }
-
-    /// Runs `body` on a loop; it gives why nothing was done, if so.
-    static func run(_ body: @escaping (EventLoop) async throws(NodeError) -> String?) throws {
-        let loop = try EventLoop()
-        let outcome = Outcome()
-        let work = LoopBound((loop: loop, outcome: outcome, body: body), to: loop)
-        loop.start {
-            let (loop, outcome, body) = work.value
-            do throws(NodeError) {
-                outcome.failure = try await body(loop)
-            } catch {
-                outcome.failure = "\(error)"
-            }
-            loop.stop()
-        }
-        loop.run()
-        loop.close()
-        guard let failure = outcome.failure else { return }
-        Console.error("✗ \(failure)")
-        throw ExitCode(1)
     }
 }

@@ -1,14 +1,14 @@
 import ArgumentParser
 import FoundationEssentials
-import Raftoral
+import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 
-struct ClusterCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Show the cluster and change it.",
-        subcommands: [
-            Status.self, Members.self, Remove.self, Replace.self, TransferLeader.self, Recover.self, Upgrade.self,
-        ])
+/// `raftoral cluster …`
+package enum ClusterCommands {
+    package static let all: [any ParsableCommand.Type] = [
+        Status.self, Members.self, Remove.self, Replace.self, TransferLeader.self, Upgrade.self,
+    ]
 
     static func requireLeaders(_ asked: ClusterStatusResponse) throws(ClientFailure) {
         let leaderless = asked.groups.filter { $0.leaderNodeID == .none }.map(\.groupID)
@@ -27,7 +27,7 @@ struct ClusterCommand: ParsableCommand {
             } else {
                 await show(asked, client)
             }
-            try ClusterCommand.requireLeaders(asked)
+            try ClusterCommands.requireLeaders(asked)
         }
 
         private func show(_ asked: ClusterStatusResponse, _ client: ClusterClient) async {

@@ -1,21 +1,23 @@
 import FoundationEssentials
 import Glibc
-import Raftoral
+import RaftoralBase
 import RaftoralReactor
+import RaftoralTelemetry
+import RaftoralWorkflow
 
 /// Lines for people: unbuffered, so that a line is there when what it tells has happened.
 ///
 /// A command waits until its lines are read. A node does not: its lines go through `LineWriter`.
-enum Console {
+package enum Console {
     /// Set once, by `writeInBackground`, before another thread writes.
     nonisolated(unsafe) private static var writers: (out: LineWriter, error: LineWriter)?
 
-    static func out(_ line: String) { write(line, to: STDOUT_FILENO, as: .notice) }
+    package static func out(_ line: String) { write(line, to: STDOUT_FILENO, as: .notice) }
 
-    static func error(_ line: String) { write(line, to: STDERR_FILENO, as: .notice) }
+    package static func error(_ line: String) { write(line, to: STDERR_FILENO, as: .notice) }
 
     /// A line with what users and workflows say.
-    static func show(_ line: String) { out(line.escapingControls()) }
+    package static func show(_ line: String) { out(line.escapingControls()) }
 
     /// Bytes of a user and a line end: as they are, unless a terminal would obey them.
     static func data(_ bytes: [UInt8]) {
@@ -30,7 +32,7 @@ enum Console {
     static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))") }
 
     /// A line of which others decide how many there are.
-    static func log(_ line: String) { write(line, to: STDERR_FILENO, as: .log) }
+    package static func log(_ line: String) { write(line, to: STDERR_FILENO, as: .log) }
 
     private static func write(_ line: String, to descriptor: Int32, as kind: LineWriter.Kind) {
         if let writers {
@@ -43,7 +45,7 @@ enum Console {
     }
 
     /// From now on no line waits for its reader. `describeDropped` is the line that tells how many were dropped.
-    static func writeInBackground(
+    package static func writeInBackground(
         limits: TelemetryLimits, metrics: MetricsRegistry, describeDropped: @escaping @Sendable (UInt64) -> String
     ) throws(ReactorError) {
         func writer(_ stream: String) throws(ReactorError) -> LineWriter {
@@ -65,12 +67,12 @@ enum Console {
     }
 
     /// Waits for the last lines to be read, but not for long.
-    static func flush() {
+    package static func flush() {
         writers?.error.flush()
         if let writers, writers.out !== writers.error { writers.out.flush() }
     }
 
-    static func json(_ value: some Encodable) {
+    package static func json(_ value: some Encodable) {
         guard let text = try? EmbeddedJSON.text(of: value) else { return error("cannot write the answer as JSON") }
         // White space between the parts of what users gave as JSON. Within texts it is escaped already.
         out(text.escapingControls(keeping: ["\n", "\r", "\t"]))

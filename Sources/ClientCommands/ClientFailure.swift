@@ -1,7 +1,8 @@
-import Raftoral
+import RaftoralBase
+import RaftoralTransport
 
 /// What a client command ends with, for scripts. Documented in docs/commands.md.
-enum ClientExit: Int32 {
+package enum ClientExit: Int32 {
     /// The workflow did not complete, or the cluster refused.
     case failed = 1
     /// There is no such workflow, run, variable or node.
@@ -13,7 +14,7 @@ enum ClientExit: Int32 {
 }
 
 /// Why a client command failed, for people and scripts.
-struct ClientFailure: Error {
+package struct ClientFailure: Error {
     var text: String
     var exit = ClientExit.failed
     /// The same call may succeed a little later.
@@ -21,7 +22,7 @@ struct ClientFailure: Error {
     /// The time that the command had for the call is over.
     var isTimeout = false
 
-    init(_ text: String, _ exit: ClientExit = .failed) {
+    package init(_ text: String, _ exit: ClientExit = .failed) {
         self.text = text
         self.exit = exit
     }
@@ -41,7 +42,7 @@ struct ClientFailure: Error {
     }
 
     /// `isCleartext`: the call went without TLS.
-    init(_ status: GRPCStatus, at addresses: [HostPort], isCleartext: Bool = false) {
+    package init(_ status: GRPCStatus, at addresses: [HostPort], isCleartext: Bool = false) {
         let address = addresses.map(\.description).joined(separator: " or ")
         let hint =
             switch status.code {

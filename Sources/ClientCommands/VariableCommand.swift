@@ -1,11 +1,14 @@
 import ArgumentParser
 import FoundationEssentials
-import Raftoral
+import RaftoralMessages
+import RaftoralWorkflow
 
-struct VariableCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
+package struct VariableCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
         commandName: "variable", abstract: "Read and write cluster-wide replicated variables.",
         subcommands: [Put.self, Get.self, CompareAndSwap.self, Delete.self])
+
+    package init() {}
 
     struct Put: ClientCommand {
         static let configuration = CommandConfiguration(

@@ -1,9 +1,9 @@
 import ArgumentParser
-import Raftoral
+import RaftoralBase
 
 extension HostPort {
     /// For flags: says what is wrong, where a plain failure would only say "invalid".
-    static func argument(_ text: String) throws -> HostPort {
+    package static func argument(_ text: String) throws -> HostPort {
         guard let address = HostPort(text) else { throw ValidationError("\(fault(in: text)).") }
         return address
     }
@@ -24,10 +24,12 @@ extension HostPort {
 }
 
 /// `A,B,C`
-struct PeerList {
-    var addresses: [HostPort]
+package struct PeerList {
+    package var addresses: [HostPort]
 
-    static func argument(_ text: String) throws -> PeerList {
+    package init(addresses: [HostPort]) { self.addresses = addresses }
+
+    package static func argument(_ text: String) throws -> PeerList {
         let addresses = try text.split(separator: ",").map { part in
             try HostPort.argument(part.split(whereSeparator: \.isWhitespace).joined(separator: " "))
         }

@@ -1,7 +1,7 @@
 extension String {
     /// With what a terminal would obey written as JSON writes it, `\u001b` for example. What users and workflows say goes
     /// through here on its way to people. `keeping`: what the place of the text allows, as line ends do no harm in a message.
-    func escapingControls(keeping allowed: Set<Unicode.Scalar> = []) -> String {
+    package func escapingControls(keeping allowed: Set<Unicode.Scalar> = []) -> String {
         guard unicodeScalars.contains(where: { $0.isObeyedByTerminals && !allowed.contains($0) }) else { return self }
         var text = ""
         for scalar in unicodeScalars {

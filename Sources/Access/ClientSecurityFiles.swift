@@ -1,4 +1,3 @@
-import RaftoralNode
 import RaftoralBase
 import RaftoralTransport
 

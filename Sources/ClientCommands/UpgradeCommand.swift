@@ -1,9 +1,7 @@
 import ArgumentParser
-import Raftoral
-import RaftoralBase
 import RaftoralMessages
 
-extension ClusterCommand {
+extension ClusterCommands {
     struct Upgrade: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Convert the Swift workflows of an earlier version into the present format.",

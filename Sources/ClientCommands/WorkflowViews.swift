@@ -1,4 +1,6 @@
-import Raftoral
+import RaftoralBase
+import RaftoralMessages
+import RaftoralWorkflow
 
 // What the workflow commands print as JSON. Values of workflows stand there twice: as text, and with the suffix JSON as they are.
 

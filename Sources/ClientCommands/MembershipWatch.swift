@@ -1,4 +1,4 @@
-import Raftoral
+import RaftoralBase
 import RaftoralMessages
 
 /// A group as one node sees it.

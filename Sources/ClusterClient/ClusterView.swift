@@ -1,4 +1,4 @@
-import RaftoralNode
+import RaftoralBase
 import RaftoralMessages
 
 /// What a node knows of its cluster, as JSON: of `cluster status --output json` and of `/debug/state`.

@@ -1,8 +1,9 @@
 import ArgumentParser
 import FoundationEssentials
-import Raftoral
+import RaftoralMessages
+import RaftoralWorkflow
 
-extension WorkflowCommand {
+extension WorkflowCommands {
     struct Signal: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Send a signal to a running workflow.",

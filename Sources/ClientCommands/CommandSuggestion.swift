@@ -1,9 +1,9 @@
 import ArgumentParser
 
 /// Without this, a mistyped command would be taken for an argument of 'serve', which asks for an address.
-enum CommandSuggestion {
+package enum CommandSuggestion {
     /// What to say of a first argument that is no command; nil when it is one, or a flag.
-    static func complaint(about arguments: [String], of root: any ParsableCommand.Type) -> String? {
+    package static func complaint(about arguments: [String], of root: any ParsableCommand.Type) -> String? {
         guard let word = arguments.first, !word.hasPrefix("-"), word != "help" else { return nil }
         let names = root.configuration.subcommands.map(name)
         guard !names.contains(word) else { return nil }
@@ -20,7 +20,7 @@ enum CommandSuggestion {
 
     /// What to add when the parser has refused `arguments` because it took a negative number for an option; nil when there
     /// was another reason.
-    static func hint(for arguments: [String], of root: any ParsableCommand.Type) -> String? {
+    package static func hint(for arguments: [String], of root: any ParsableCommand.Type) -> String? {
         let end = arguments.firstIndex(of: "--") ?? arguments.endIndex
         guard let number = arguments[..<end].first(where: \.isNegativeNumber) else { return nil }
         let positive = arguments[..<end].map { $0.isNegativeNumber ? String($0.dropFirst()) : $0 } + arguments[end...]

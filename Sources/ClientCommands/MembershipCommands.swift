@@ -1,9 +1,9 @@
 import ArgumentParser
-import Raftoral
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 
-extension ClusterCommand {
+extension ClusterCommands {
     struct Members: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the members, and their role in each group as the group's leader sees it.")
@@ -14,9 +14,9 @@ extension ClusterCommand {
                 ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self)
             if options.output == .json {
                 Console.json(ClusterView(asked))
-                return try ClusterCommand.requireLeaders(asked)
+                return try ClusterCommands.requireLeaders(asked)
             }
-            var problems = ClusterCommand.DiskProblems(asked)
+            var problems = ClusterCommands.DiskProblems(asked)
             let leaders = await MembershipWatch(client, asked).views { problems.add($0) }
             let groups = asked.groups.map(\.groupID)
             let rows = asked.members.map { member in

@@ -1,13 +1,13 @@
 import ArgumentParser
 import FoundationEssentials
-import Raftoral
-import RaftoralClusterClient
-import RaftoralReactor
-import RaftoralNode
 import RaftoralBase
+import RaftoralClusterClient
+import RaftoralProtobuf
+import RaftoralReactor
+import RaftoralTransport
 
 /// What every client command takes.
-struct ClientOptions: ParsableArguments {
+package struct ClientOptions: ParsableArguments {
     @Option(
         name: [.short, .long],
         help: """
@@ -16,7 +16,7 @@ struct ClientOptions: ParsableArguments {
     var address = PeerList(addresses: [HostPort(host: "127.0.0.1", port: 5001)])
 
     @Option(help: "table or json.")
-    var output: OutputFormat = .table
+    package var output: OutputFormat = .table
 
     @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
 
@@ -27,26 +27,28 @@ struct ClientOptions: ParsableArguments {
             """)
     var givenTimeout: UInt64?
 
+    package init() {}
+
     var timeout: UInt64 { givenTimeout ?? 15 }
 
-    func validate() throws {
+    package func validate() throws {
         guard (1...86_400).contains(timeout) else {
             throw ValidationError("--timeout is from 1 to 86400 seconds.")
         }
     }
 }
 
-enum OutputFormat: String, ExpressibleByArgument { case table, json }
+package enum OutputFormat: String, ExpressibleByArgument { case table, json }
 
 /// A command that asks a node something.
-protocol ClientCommand: ParsableCommand {
+package protocol ClientCommand: ParsableCommand {
     var options: ClientOptions { get }
     func run(_ client: ClusterClient) async throws(ClientFailure)
 }
 
 /// Typed calls with the command's time limit.
-struct ClusterClient {
-    let environment: Environment
+package struct ClusterClient {
+    package let environment: Environment
     let options: ClientOptions
     private let channel: ClusterChannel
 
@@ -60,7 +62,7 @@ struct ClusterClient {
     }
 
     /// With `waits`, for as long as it takes. `kind`: every command is recognised by the cluster when it is repeated.
-    func call<Request: WireMessage, Response: WireMessage>(
+    package func call<Request: WireMessage, Response: WireMessage>(
         _ path: String, _ request: Request, _ response: Response.Type, kind: CallKind = .read, waits: Bool = false
     ) async throws(ClientFailure) -> Response {
         do throws(GRPCStatus) {
@@ -72,7 +74,7 @@ struct ClusterClient {
     }
 
     /// A call to this one node, which gets `timeout` seconds.
-    func call<Request: WireMessage, Response: WireMessage>(
+    package func call<Request: WireMessage, Response: WireMessage>(
         _ path: String, _ request: Request, _ response: Response.Type, at address: HostPort, timeout: UInt64
     ) async throws(ClientFailure) -> Response {
         let client = NodeClient(
@@ -96,19 +98,25 @@ extension ClusterClient {
 }
 
 extension ClientCommand {
-    func run() throws {
+    package func run() throws { try options.run(self) }
+}
+
+extension ClientOptions {
+    /// Runs the command on a loop of its own, and prints why it has failed.
+    @inline(never)
+    fileprivate func run(_ command: any ClientCommand) throws {
         let loop = try EventLoop()
-        let plain = loop.environment(disk: FileDisk(), randomSeed: SystemRandomNumberGenerator.seed())
+        let plain = loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max))
         let environment: Environment
         do {
-            environment = try options.security.applied(to: plain)
+            environment = try security.applied(to: plain)
         } catch {
             loop.close()
             Console.fail("\(error)")
             throw ExitCode(ClientExit.failed.rawValue)
         }
         let work = LoopBound(
-            (command: self, client: ClusterClient(environment: environment, options: options)), to: loop)
+            (command: command, client: ClusterClient(environment: environment, options: self)), to: loop)
         let outcome = Outcome()
         let result = LoopBound(outcome, to: loop)
         loop.start {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Raftoral
+import RaftoralMessages
 
-extension WorkflowCommand {
+extension WorkflowCommands {
     struct Terminate: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "End a running workflow at once, on whichever node executes it.",

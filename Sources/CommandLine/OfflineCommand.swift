@@ -1,0 +1,29 @@
+import ArgumentParser
+import Raftoral
+import RaftoralClientCommands
+
+/// What works on the files of a stopped node.
+enum OfflineCommand {
+    private final class Outcome { var failure: String? }
+
+    /// Runs `body` on a loop; it gives why nothing was done, if so.
+    static func run(_ body: @escaping (EventLoop) async throws(NodeError) -> String?) throws {
+        let loop = try EventLoop()
+        let outcome = Outcome()
+        let work = LoopBound((loop: loop, outcome: outcome, body: body), to: loop)
+        loop.start {
+            let (loop, outcome, body) = work.value
+            do throws(NodeError) {
+                outcome.failure = try await body(loop)
+            } catch {
+                outcome.failure = "\(error)"
+            }
+            loop.stop()
+        }
+        loop.run()
+        loop.close()
+        guard let failure = outcome.failure else { return }
+        Console.error("✗ \(failure)")
+        throw ExitCode(1)
+    }
+}

@@ -1,0 +1,35 @@
+import ArgumentParser
+import Raftoral
+import RaftoralClientCommands
+import RaftoralNode
+import RaftoralReactor
+
+struct RestoreCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore", abstract: "Make a new cluster's first data directory from a backup.",
+        discussion: """
+            Then start that node as usual, without --bootstrap and --peers, and let any number of others join it. Running \
+            workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one.
+            """)
+    @Option(help: "The file that 'raftoral backup' has written.") var from: String
+    @Option(name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.")
+    var dataDirectory: String
+    @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
+    var address: HostPort
+
+    func run() throws {
+        try OfflineCommand.run { loop throws(NodeError) in
+            let outcome = try await ClusterRestore.restore(
+                from, into: dataDirectory, address: address, disk: FileDisk(), work: loop.work,
+                randomSeed: .random(in: .min ... .max))
+            let new = outcome.identity
+            Console.out(
+                "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "
+                    + "\(outcome.runCount) runs and \(outcome.variableCount) variables of cluster "
+                    + outcome.info.clusterID)
+            Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
+            Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")
+            return nil
+        }
+    }
+}

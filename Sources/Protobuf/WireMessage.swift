@@ -16,6 +16,14 @@ extension WireMessage {
     }
 }
 
+/// A message that nodes do not compare while they work. The compiler's own `==` takes a fifth of the build of such messages.
+public protocol ComparedByEncoding: WireMessage {}
+
+extension ComparedByEncoding {
+    @inline(never) @_semantics("optimize.no.crossmodule")
+    public static func == (one: Self, other: Self) -> Bool { one.encoded() == other.encoded() }
+}
+
 /// Why bytes are not the message that they should be. The sender's fault: INVALID_ARGUMENT for a client.
 public struct DecodingFailure: Error, Equatable, Sendable, CustomStringConvertible {
     public enum Reason: Equatable, Sendable {

@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct ActivityOptions: WireMessage {
+    public struct ActivityOptions: ComparedByEncoding {
         public var taskQueue: Temporal.TaskQueue?
         public var scheduleToCloseTimeout: Temporal.Duration?
         public var scheduleToStartTimeout: Temporal.Duration?

@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct Command: WireMessage {
+    public struct Command: ComparedByEncoding {
         public var commandType: Temporal.CommandType
         public var userMetadata: [UInt8]
         public var attributes: Attributes?
@@ -141,7 +141,7 @@ extension Temporal.Command.Attributes {
 }
 
 extension Temporal {
-    public struct ScheduleActivityTaskCommandAttributes: WireMessage {
+    public struct ScheduleActivityTaskCommandAttributes: ComparedByEncoding {
         public var activityID: String
         public var activityType: Temporal.ActivityType?
         public var taskQueue: Temporal.TaskQueue?
@@ -222,7 +222,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RequestCancelActivityTaskCommandAttributes: WireMessage {
+    public struct RequestCancelActivityTaskCommandAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
 
         public init(scheduledEventID: Int64 = 0) {
@@ -255,7 +255,7 @@ extension Temporal.RequestCancelActivityTaskCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct StartTimerCommandAttributes: WireMessage {
+    public struct StartTimerCommandAttributes: ComparedByEncoding {
         public var timerID: String
         public var startToFireTimeout: Temporal.Duration?
 
@@ -292,7 +292,7 @@ extension Temporal.StartTimerCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CancelTimerCommandAttributes: WireMessage {
+    public struct CancelTimerCommandAttributes: ComparedByEncoding {
         public var timerID: String
 
         public init(timerID: String = "") {
@@ -325,7 +325,7 @@ extension Temporal.CancelTimerCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CompleteWorkflowExecutionCommandAttributes: WireMessage {
+    public struct CompleteWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var result: [UInt8]
 
         public init(result: [UInt8] = []) {
@@ -358,7 +358,7 @@ extension Temporal.CompleteWorkflowExecutionCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct FailWorkflowExecutionCommandAttributes: WireMessage {
+    public struct FailWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var failure: [UInt8]
 
         public init(failure: [UInt8] = []) {
@@ -391,7 +391,7 @@ extension Temporal.FailWorkflowExecutionCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CancelWorkflowExecutionCommandAttributes: WireMessage {
+    public struct CancelWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var details: [UInt8]
 
         public init(details: [UInt8] = []) {
@@ -424,7 +424,7 @@ extension Temporal.CancelWorkflowExecutionCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordMarkerCommandAttributes: WireMessage {
+    public struct RecordMarkerCommandAttributes: ComparedByEncoding {
         public var markerName: String
         public var details: [String: [UInt8]]
         public var header: [UInt8]
@@ -470,7 +470,7 @@ extension Temporal.RecordMarkerCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpsertWorkflowSearchAttributesCommandAttributes: WireMessage {
+    public struct UpsertWorkflowSearchAttributesCommandAttributes: ComparedByEncoding {
         public var searchAttributes: Temporal.SearchAttributes?
 
         public init(searchAttributes: Temporal.SearchAttributes? = nil) {
@@ -503,7 +503,7 @@ extension Temporal.UpsertWorkflowSearchAttributesCommandAttributes: ProtobufMess
 }
 
 extension Temporal {
-    public struct ModifyWorkflowPropertiesCommandAttributes: WireMessage {
+    public struct ModifyWorkflowPropertiesCommandAttributes: ComparedByEncoding {
         public var upsertedMemo: Temporal.Memo?
 
         public init(upsertedMemo: Temporal.Memo? = nil) {
@@ -536,7 +536,7 @@ extension Temporal.ModifyWorkflowPropertiesCommandAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ContinueAsNewWorkflowExecutionCommandAttributes: WireMessage {
+    public struct ContinueAsNewWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var workflowType: Temporal.WorkflowType?
         public var taskQueue: Temporal.TaskQueue?
         public var input: [UInt8]
@@ -609,7 +609,7 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
 }
 
 extension Temporal {
-    public struct StartChildWorkflowExecutionCommandAttributes: WireMessage {
+    public struct StartChildWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var workflowType: Temporal.WorkflowType?
@@ -710,7 +710,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
 }
 
 extension Temporal {
-    public struct SignalExternalWorkflowExecutionCommandAttributes: WireMessage {
+    public struct SignalExternalWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var signalName: String
@@ -767,7 +767,7 @@ extension Temporal.SignalExternalWorkflowExecutionCommandAttributes: ProtobufMes
 }
 
 extension Temporal {
-    public struct RequestCancelExternalWorkflowExecutionCommandAttributes: WireMessage {
+    public struct RequestCancelExternalWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var runID: String
@@ -820,7 +820,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: Prot
 }
 
 extension Temporal {
-    public struct ProtocolMessageCommandAttributes: WireMessage {
+    public struct ProtocolMessageCommandAttributes: ComparedByEncoding {
         public var messageID: String
 
         public init(messageID: String = "") {

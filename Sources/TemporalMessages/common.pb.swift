@@ -8,7 +8,7 @@ import RaftoralProtobuf
 
 extension Temporal {
     /// A span of time.
-    public struct Duration: WireMessage {
+    public struct Duration: ComparedByEncoding {
         public var seconds: Int64
         public var nanos: Int32
 
@@ -46,7 +46,7 @@ extension Temporal.Duration: ProtobufMessage {
 
 extension Temporal {
     /// A point in time since 1970, UTC.
-    public struct Timestamp: WireMessage {
+    public struct Timestamp: ComparedByEncoding {
         public var seconds: Int64
         public var nanos: Int32
 
@@ -84,7 +84,7 @@ extension Temporal.Timestamp: ProtobufMessage {
 
 extension Temporal {
     /// A number that may be absent.
-    public struct DoubleValue: WireMessage {
+    public struct DoubleValue: ComparedByEncoding {
         public var value: Double
 
         public init(value: Double = 0) {
@@ -118,7 +118,7 @@ extension Temporal.DoubleValue: ProtobufMessage {
 
 extension Temporal {
     /// A message of any type.
-    public struct AnyValue: WireMessage {
+    public struct AnyValue: ComparedByEncoding {
         public var typeUrl: String
         public var value: [UInt8]
 
@@ -156,7 +156,7 @@ extension Temporal.AnyValue: ProtobufMessage {
 
 extension Temporal {
     /// Names of fields.
-    public struct FieldMask: WireMessage {
+    public struct FieldMask: ComparedByEncoding {
         public var paths: [String]
 
         public init(paths: [String] = []) {
@@ -190,7 +190,7 @@ extension Temporal.FieldMask: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecution: WireMessage {
+    public struct WorkflowExecution: ComparedByEncoding {
         public var workflowID: String
         public var runID: String
 
@@ -227,7 +227,7 @@ extension Temporal.WorkflowExecution: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowType: WireMessage {
+    public struct WorkflowType: ComparedByEncoding {
         public var name: String
 
         public init(name: String = "") {
@@ -260,7 +260,7 @@ extension Temporal.WorkflowType: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityType: WireMessage {
+    public struct ActivityType: ComparedByEncoding {
         public var name: String
 
         public init(name: String = "") {
@@ -293,7 +293,7 @@ extension Temporal.ActivityType: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkerVersionStamp: WireMessage {
+    public struct WorkerVersionStamp: ComparedByEncoding {
         public var buildID: String
         public var useVersioning: Bool
 
@@ -331,7 +331,7 @@ extension Temporal.WorkerVersionStamp: ProtobufMessage {
 
 extension Temporal {
     /// One value of the program of a user. Passed on as it came, unless it is a search attribute.
-    public struct Payload: WireMessage {
+    public struct Payload: ComparedByEncoding {
         public var metadata: [String: [UInt8]]
         public var data: [UInt8]
 
@@ -369,7 +369,7 @@ extension Temporal.Payload: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Payloads: WireMessage {
+    public struct Payloads: ComparedByEncoding {
         public var payloads: [Temporal.Payload]
 
         public init(payloads: [Temporal.Payload] = []) {
@@ -403,7 +403,7 @@ extension Temporal.Payloads: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Memo: WireMessage {
+    public struct Memo: ComparedByEncoding {
         public var fields: [String: [UInt8]]
 
         public init(fields: [String: [UInt8]] = [:]) {
@@ -437,7 +437,7 @@ extension Temporal.Memo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct SearchAttributes: WireMessage {
+    public struct SearchAttributes: ComparedByEncoding {
         public var indexedFields: [String: Temporal.Payload]
 
         public init(indexedFields: [String: Temporal.Payload] = [:]) {
@@ -471,7 +471,7 @@ extension Temporal.SearchAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RetryPolicy: WireMessage {
+    public struct RetryPolicy: ComparedByEncoding {
         public var initialInterval: Temporal.Duration?
         public var backoffCoefficient: Double
         public var maximumInterval: Temporal.Duration?

@@ -35,7 +35,7 @@ public enum ActivityOutcome: ProtobufEnum {
 
 /// What the log says about the runs that SDK workers advance. Only inputs: what follows from them is found by applying them.
 /// The time of an entry stands in its envelope.
-public enum ExecutionCommand: WireMessage {
+public enum ExecutionCommand: ComparedByEncoding {
     case start(ExecutionCommand.Start)
     case signal(ExecutionCommand.Signal)
     case cancel(ExecutionCommand.Cancel)
@@ -175,7 +175,7 @@ extension ExecutionCommand: ProtobufMessage {
 }
 
 /// Names a task that was handed out. Workers get it as an opaque token and send it back.
-public struct TaskToken: WireMessage {
+public struct TaskToken: ComparedByEncoding {
     /// The log entry that began the run.
     public var run: LogIndex
     public var scheduledEventID: Int64
@@ -217,7 +217,7 @@ extension TaskToken: ProtobufMessage {
 }
 
 /// A worker that waits for a task while a command is proposed: it gets one that the command leads to, without an entry of its own.
-public struct TaskOffer: WireMessage {
+public struct TaskOffer: ComparedByEncoding {
     public var queue: String
     public var isForActivities: Bool
     /// The worker polls the queue of its own.
@@ -347,7 +347,7 @@ extension ExecutionCommand.AdoptFunctions: ProtobufMapped {
 }
 
 /// The last run of a workflow id that the machine has forgotten, as the state store of the proposer has it.
-public struct FormerRun: WireMessage {
+public struct FormerRun: ComparedByEncoding {
     /// Of the newest entry for which this is true.
     public var knownIndex: LogIndex
     public var run: LogIndex
@@ -752,7 +752,7 @@ extension ExecutionCommand.CompleteWorkflowTask: ProtobufMapped {
     }
 }
 
-public struct ChildFunction: WireMessage {
+public struct ChildFunction: ComparedByEncoding {
     public var type: String
     /// Version 0: the node that took the answer has no such function.
     public var state: FunctionState?
@@ -881,7 +881,7 @@ extension ExecutionCommand.ReturnActivity: ProtobufMapped {
 }
 
 /// Which activity a worker or somebody else reports about: by its token, or by the ids of its workflow, run and activity.
-public struct ActivityTarget: WireMessage {
+public struct ActivityTarget: ComparedByEncoding {
     public var token: TaskToken?
     public var workflowID: String
     public var runID: String
@@ -1055,7 +1055,7 @@ extension ExecutionCommand.SearchAttributes: ProtobufMapped {
 }
 
 /// Where a reader of a history is.
-public struct HistoryPosition: WireMessage {
+public struct HistoryPosition: ComparedByEncoding {
     public var run: LogIndex
     public var nextEventID: Int64
 
@@ -1091,7 +1091,7 @@ extension HistoryPosition: ProtobufMessage {
 }
 
 /// What a run needs to continue, without its history. Kept in memory in this form, and stored as it is.
-public struct ExecutionState: WireMessage {
+public struct ExecutionState: ComparedByEncoding {
     public var runID: String
     /// Input and header only for further attempts.
     public var request: Temporal.StartWorkflowExecutionRequest
@@ -1270,7 +1270,7 @@ extension ExecutionState: ProtobufMessage {
 }
 
 /// Of a run that a function inside a node executes.
-public struct FunctionState: WireMessage {
+public struct FunctionState: ComparedByEncoding {
     public var version: UInt32
     public var owner: NodeID
     public var ownerIncarnation: Incarnation
@@ -1324,7 +1324,7 @@ extension FunctionState: ProtobufMessage {
 }
 
 /// The run that has started this one as its child, with a command of its own.
-public struct ParentExecution: WireMessage {
+public struct ParentExecution: ComparedByEncoding {
     public var run: LogIndex
     public var initiatedEventID: Int64
     public var execution: Temporal.WorkflowExecution
@@ -1367,7 +1367,7 @@ extension ParentExecution: ProtobufMessage {
     }
 }
 
-public struct PendingChild: WireMessage {
+public struct PendingChild: ComparedByEncoding {
     public var initiatedEventID: Int64
     /// 0: the history does not have it yet.
     public var startedEventID: Int64
@@ -1417,7 +1417,7 @@ extension PendingChild: ProtobufMessage {
 }
 
 /// What a run has to tell another one. Delivered by the entry that brought it as far as there is room, and by later ones else.
-public struct OutgoingMessage: WireMessage {
+public struct OutgoingMessage: ComparedByEncoding {
     public var initiatedEventID: Int64
     /// Of the workflow task that asked for it.
     public var completedEventID: Int64
@@ -1509,7 +1509,7 @@ extension OutgoingMessage.Content {
     }
 }
 
-public struct ChildEnd: WireMessage {
+public struct ChildEnd: ComparedByEncoding {
     /// Of the parent.
     public var run: LogIndex
     /// For its history.
@@ -1546,7 +1546,7 @@ extension ChildEnd: ProtobufMessage {
     }
 }
 
-public struct ParentClosed: WireMessage {
+public struct ParentClosed: ComparedByEncoding {
     /// The first run of its chain.
     public var child: Temporal.WorkflowExecution
     public var policy: Temporal.ParentClosePolicy
@@ -1582,7 +1582,7 @@ extension ParentClosed: ProtobufMessage {
     }
 }
 
-public struct WorkflowUpdate: WireMessage {
+public struct WorkflowUpdate: ComparedByEncoding {
     public var updateID: String
     public var admittedIndex: LogIndex
     /// Until a worker has accepted it.
@@ -1630,7 +1630,7 @@ extension WorkflowUpdate: ProtobufMessage {
     }
 }
 
-public struct PendingWorkflowTask: WireMessage {
+public struct PendingWorkflowTask: ComparedByEncoding {
     public var scheduledEventID: Int64
     /// A further attempt: its events have ids, and are not stored before it is completed.
     public var isTransient: Bool
@@ -1712,7 +1712,7 @@ extension PendingWorkflowTask: ProtobufMessage {
     }
 }
 
-public struct PendingActivity: WireMessage {
+public struct PendingActivity: ComparedByEncoding {
     public var scheduledEventID: Int64
     /// With all timeouts filled in, without input and header.
     public var attributes: Temporal.ScheduleActivityTaskCommandAttributes
@@ -1815,7 +1815,7 @@ extension PendingActivity: ProtobufMessage {
     }
 }
 
-public struct ActivityPause: WireMessage {
+public struct ActivityPause: ComparedByEncoding {
     public var milliseconds: Int64
     public var identity: String
     public var reason: String
@@ -1854,7 +1854,7 @@ extension ActivityPause: ProtobufMessage {
     }
 }
 
-public struct PendingTimer: WireMessage {
+public struct PendingTimer: ComparedByEncoding {
     public var timerID: String
     public var startedEventID: Int64
     public var fireMilliseconds: Int64

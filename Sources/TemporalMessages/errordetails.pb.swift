@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct WorkflowExecutionAlreadyStartedFailure: WireMessage {
+    public struct WorkflowExecutionAlreadyStartedFailure: ComparedByEncoding {
         public var startRequestID: String
         public var runID: String
         public var firstExecutionRunID: String
@@ -48,7 +48,7 @@ extension Temporal.WorkflowExecutionAlreadyStartedFailure: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct QueryFailedFailure: WireMessage {
+    public struct QueryFailedFailure: ComparedByEncoding {
         public var failure: [UInt8]
 
         public init(failure: [UInt8] = []) {
@@ -81,7 +81,7 @@ extension Temporal.QueryFailedFailure: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct NamespaceNotFoundFailure: WireMessage {
+    public struct NamespaceNotFoundFailure: ComparedByEncoding {
         public var namespace: String
 
         public init(namespace: String = "") {
@@ -114,7 +114,7 @@ extension Temporal.NamespaceNotFoundFailure: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct MultiOperationExecutionFailure: WireMessage {
+    public struct MultiOperationExecutionFailure: ComparedByEncoding {
         public var statuses: [Temporal.MultiOperationExecutionFailure.OperationStatus]
 
         public init(statuses: [Temporal.MultiOperationExecutionFailure.OperationStatus] = []) {

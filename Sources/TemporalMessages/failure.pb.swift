@@ -8,7 +8,7 @@ import RaftoralProtobuf
 
 extension Temporal {
     /// What a worker reports is passed on as it came. Read are the fields that decide about retries.
-    public struct Failure: WireMessage {
+    public struct Failure: ComparedByEncoding {
         public var message: String
         public var source: String
         public var stackTrace: String
@@ -104,7 +104,7 @@ extension Temporal.Failure.FailureInfo {
 }
 
 extension Temporal {
-    public struct ApplicationFailureInfo: WireMessage {
+    public struct ApplicationFailureInfo: ComparedByEncoding {
         public var type: String
         public var nonRetryable: Bool
         public var details: [UInt8]
@@ -149,7 +149,7 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TimeoutFailureInfo: WireMessage {
+    public struct TimeoutFailureInfo: ComparedByEncoding {
         public var timeoutType: Temporal.TimeoutType
         public var lastHeartbeatDetails: [UInt8]
 
@@ -186,7 +186,7 @@ extension Temporal.TimeoutFailureInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ServerFailureInfo: WireMessage {
+    public struct ServerFailureInfo: ComparedByEncoding {
         public var nonRetryable: Bool
 
         public init(nonRetryable: Bool = false) {

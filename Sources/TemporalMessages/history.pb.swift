@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct HistoryEvent: WireMessage {
+    public struct HistoryEvent: ComparedByEncoding {
         public var eventID: Int64
         public var eventTime: Temporal.Timestamp?
         public var eventType: Temporal.EventType
@@ -298,7 +298,7 @@ extension Temporal.HistoryEvent.Attributes {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionStartedEventAttributes: WireMessage {
+    public struct WorkflowExecutionStartedEventAttributes: ComparedByEncoding {
         public var workflowType: Temporal.WorkflowType?
         public var parentWorkflowNamespace: String
         public var parentWorkflowExecution: Temporal.WorkflowExecution?
@@ -443,7 +443,7 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionCompletedEventAttributes: WireMessage {
+    public struct WorkflowExecutionCompletedEventAttributes: ComparedByEncoding {
         public var result: [UInt8]
         public var workflowTaskCompletedEventID: Int64
         public var newExecutionRunID: String
@@ -484,7 +484,7 @@ extension Temporal.WorkflowExecutionCompletedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionFailedEventAttributes: WireMessage {
+    public struct WorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var failure: [UInt8]
         public var retryState: Temporal.RetryState
         public var workflowTaskCompletedEventID: Int64
@@ -529,7 +529,7 @@ extension Temporal.WorkflowExecutionFailedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionTimedOutEventAttributes: WireMessage {
+    public struct WorkflowExecutionTimedOutEventAttributes: ComparedByEncoding {
         public var retryState: Temporal.RetryState
         public var newExecutionRunID: String
 
@@ -566,7 +566,7 @@ extension Temporal.WorkflowExecutionTimedOutEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionContinuedAsNewEventAttributes: WireMessage {
+    public struct WorkflowExecutionContinuedAsNewEventAttributes: ComparedByEncoding {
         public var newExecutionRunID: String
         public var workflowType: Temporal.WorkflowType?
         public var taskQueue: Temporal.TaskQueue?
@@ -647,7 +647,7 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
 }
 
 extension Temporal {
-    public struct WorkflowTaskScheduledEventAttributes: WireMessage {
+    public struct WorkflowTaskScheduledEventAttributes: ComparedByEncoding {
         public var taskQueue: Temporal.TaskQueue?
         public var startToCloseTimeout: Temporal.Duration?
         public var attempt: Int32
@@ -688,7 +688,7 @@ extension Temporal.WorkflowTaskScheduledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowTaskStartedEventAttributes: WireMessage {
+    public struct WorkflowTaskStartedEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var identity: String
         public var requestID: String
@@ -737,7 +737,7 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowTaskCompletedEventAttributes: WireMessage {
+    public struct WorkflowTaskCompletedEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var startedEventID: Int64
         public var identity: String
@@ -794,7 +794,7 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowTaskTimedOutEventAttributes: WireMessage {
+    public struct WorkflowTaskTimedOutEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var startedEventID: Int64
         public var timeoutType: Temporal.TimeoutType
@@ -835,7 +835,7 @@ extension Temporal.WorkflowTaskTimedOutEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowTaskFailedEventAttributes: WireMessage {
+    public struct WorkflowTaskFailedEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var startedEventID: Int64
         public var cause: Temporal.WorkflowTaskFailedCause
@@ -892,7 +892,7 @@ extension Temporal.WorkflowTaskFailedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskScheduledEventAttributes: WireMessage {
+    public struct ActivityTaskScheduledEventAttributes: ComparedByEncoding {
         public var activityID: String
         public var activityType: Temporal.ActivityType?
         public var taskQueue: Temporal.TaskQueue?
@@ -973,7 +973,7 @@ extension Temporal.ActivityTaskScheduledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskStartedEventAttributes: WireMessage {
+    public struct ActivityTaskStartedEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var identity: String
         public var requestID: String
@@ -1022,7 +1022,7 @@ extension Temporal.ActivityTaskStartedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskCompletedEventAttributes: WireMessage {
+    public struct ActivityTaskCompletedEventAttributes: ComparedByEncoding {
         public var result: [UInt8]
         public var scheduledEventID: Int64
         public var startedEventID: Int64
@@ -1067,7 +1067,7 @@ extension Temporal.ActivityTaskCompletedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskFailedEventAttributes: WireMessage {
+    public struct ActivityTaskFailedEventAttributes: ComparedByEncoding {
         public var failure: [UInt8]
         public var scheduledEventID: Int64
         public var startedEventID: Int64
@@ -1116,7 +1116,7 @@ extension Temporal.ActivityTaskFailedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskTimedOutEventAttributes: WireMessage {
+    public struct ActivityTaskTimedOutEventAttributes: ComparedByEncoding {
         public var failure: [UInt8]
         public var scheduledEventID: Int64
         public var startedEventID: Int64
@@ -1161,7 +1161,7 @@ extension Temporal.ActivityTaskTimedOutEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskCancelRequestedEventAttributes: WireMessage {
+    public struct ActivityTaskCancelRequestedEventAttributes: ComparedByEncoding {
         public var scheduledEventID: Int64
         public var workflowTaskCompletedEventID: Int64
 
@@ -1198,7 +1198,7 @@ extension Temporal.ActivityTaskCancelRequestedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ActivityTaskCanceledEventAttributes: WireMessage {
+    public struct ActivityTaskCanceledEventAttributes: ComparedByEncoding {
         public var details: [UInt8]
         public var latestCancelRequestedEventID: Int64
         public var scheduledEventID: Int64
@@ -1247,7 +1247,7 @@ extension Temporal.ActivityTaskCanceledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TimerStartedEventAttributes: WireMessage {
+    public struct TimerStartedEventAttributes: ComparedByEncoding {
         public var timerID: String
         public var startToFireTimeout: Temporal.Duration?
         public var workflowTaskCompletedEventID: Int64
@@ -1288,7 +1288,7 @@ extension Temporal.TimerStartedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TimerFiredEventAttributes: WireMessage {
+    public struct TimerFiredEventAttributes: ComparedByEncoding {
         public var timerID: String
         public var startedEventID: Int64
 
@@ -1325,7 +1325,7 @@ extension Temporal.TimerFiredEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TimerCanceledEventAttributes: WireMessage {
+    public struct TimerCanceledEventAttributes: ComparedByEncoding {
         public var timerID: String
         public var startedEventID: Int64
         public var workflowTaskCompletedEventID: Int64
@@ -1370,7 +1370,7 @@ extension Temporal.TimerCanceledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct MarkerRecordedEventAttributes: WireMessage {
+    public struct MarkerRecordedEventAttributes: ComparedByEncoding {
         public var markerName: String
         public var details: [String: [UInt8]]
         public var workflowTaskCompletedEventID: Int64
@@ -1420,7 +1420,7 @@ extension Temporal.MarkerRecordedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionSignaledEventAttributes: WireMessage {
+    public struct WorkflowExecutionSignaledEventAttributes: ComparedByEncoding {
         public var signalName: String
         public var input: [UInt8]
         public var identity: String
@@ -1473,7 +1473,7 @@ extension Temporal.WorkflowExecutionSignaledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionTerminatedEventAttributes: WireMessage {
+    public struct WorkflowExecutionTerminatedEventAttributes: ComparedByEncoding {
         public var reason: String
         public var details: [UInt8]
         public var identity: String
@@ -1514,7 +1514,7 @@ extension Temporal.WorkflowExecutionTerminatedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionCancelRequestedEventAttributes: WireMessage {
+    public struct WorkflowExecutionCancelRequestedEventAttributes: ComparedByEncoding {
         public var cause: String
         public var externalInitiatedEventID: Int64
         public var externalWorkflowExecution: Temporal.WorkflowExecution?
@@ -1559,7 +1559,7 @@ extension Temporal.WorkflowExecutionCancelRequestedEventAttributes: ProtobufMess
 }
 
 extension Temporal {
-    public struct WorkflowExecutionCanceledEventAttributes: WireMessage {
+    public struct WorkflowExecutionCanceledEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var details: [UInt8]
 
@@ -1596,7 +1596,7 @@ extension Temporal.WorkflowExecutionCanceledEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpsertWorkflowSearchAttributesEventAttributes: WireMessage {
+    public struct UpsertWorkflowSearchAttributesEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var searchAttributes: Temporal.SearchAttributes?
 
@@ -1633,7 +1633,7 @@ extension Temporal.UpsertWorkflowSearchAttributesEventAttributes: ProtobufMessag
 }
 
 extension Temporal {
-    public struct WorkflowPropertiesModifiedEventAttributes: WireMessage {
+    public struct WorkflowPropertiesModifiedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var upsertedMemo: Temporal.Memo?
 
@@ -1670,7 +1670,7 @@ extension Temporal.WorkflowPropertiesModifiedEventAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct StartChildWorkflowExecutionInitiatedEventAttributes: WireMessage {
+    public struct StartChildWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var workflowType: Temporal.WorkflowType?
@@ -1779,7 +1779,7 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
 }
 
 extension Temporal {
-    public struct StartChildWorkflowExecutionFailedEventAttributes: WireMessage {
+    public struct StartChildWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var workflowType: Temporal.WorkflowType?
@@ -1840,7 +1840,7 @@ extension Temporal.StartChildWorkflowExecutionFailedEventAttributes: ProtobufMes
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionStartedEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionStartedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var initiatedEventID: Int64
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -1893,7 +1893,7 @@ extension Temporal.ChildWorkflowExecutionStartedEventAttributes: ProtobufMessage
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionCompletedEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionCompletedEventAttributes: ComparedByEncoding {
         public var result: [UInt8]
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -1950,7 +1950,7 @@ extension Temporal.ChildWorkflowExecutionCompletedEventAttributes: ProtobufMessa
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionFailedEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var failure: [UInt8]
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2011,7 +2011,7 @@ extension Temporal.ChildWorkflowExecutionFailedEventAttributes: ProtobufMessage 
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionCanceledEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionCanceledEventAttributes: ComparedByEncoding {
         public var details: [UInt8]
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2068,7 +2068,7 @@ extension Temporal.ChildWorkflowExecutionCanceledEventAttributes: ProtobufMessag
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionTimedOutEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionTimedOutEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var workflowType: Temporal.WorkflowType?
@@ -2125,7 +2125,7 @@ extension Temporal.ChildWorkflowExecutionTimedOutEventAttributes: ProtobufMessag
 }
 
 extension Temporal {
-    public struct ChildWorkflowExecutionTerminatedEventAttributes: WireMessage {
+    public struct ChildWorkflowExecutionTerminatedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var workflowType: Temporal.WorkflowType?
@@ -2178,7 +2178,7 @@ extension Temporal.ChildWorkflowExecutionTerminatedEventAttributes: ProtobufMess
 }
 
 extension Temporal {
-    public struct SignalExternalWorkflowExecutionInitiatedEventAttributes: WireMessage {
+    public struct SignalExternalWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2243,7 +2243,7 @@ extension Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes: Prot
 }
 
 extension Temporal {
-    public struct SignalExternalWorkflowExecutionFailedEventAttributes: WireMessage {
+    public struct SignalExternalWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var cause: Temporal.SignalExternalWorkflowExecutionFailedCause
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
@@ -2300,7 +2300,7 @@ extension Temporal.SignalExternalWorkflowExecutionFailedEventAttributes: Protobu
 }
 
 extension Temporal {
-    public struct ExternalWorkflowExecutionSignaledEventAttributes: WireMessage {
+    public struct ExternalWorkflowExecutionSignaledEventAttributes: ComparedByEncoding {
         public var initiatedEventID: Int64
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2349,7 +2349,7 @@ extension Temporal.ExternalWorkflowExecutionSignaledEventAttributes: ProtobufMes
 }
 
 extension Temporal {
-    public struct RequestCancelExternalWorkflowExecutionInitiatedEventAttributes: WireMessage {
+    public struct RequestCancelExternalWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2406,7 +2406,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttribute
 }
 
 extension Temporal {
-    public struct RequestCancelExternalWorkflowExecutionFailedEventAttributes: WireMessage {
+    public struct RequestCancelExternalWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var cause: Temporal.CancelExternalWorkflowExecutionFailedCause
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
@@ -2463,7 +2463,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes: 
 }
 
 extension Temporal {
-    public struct ExternalWorkflowExecutionCancelRequestedEventAttributes: WireMessage {
+    public struct ExternalWorkflowExecutionCancelRequestedEventAttributes: ComparedByEncoding {
         public var initiatedEventID: Int64
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -2508,7 +2508,7 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
 }
 
 extension Temporal {
-    public struct WorkflowExecutionUpdateAdmittedEventAttributes: WireMessage {
+    public struct WorkflowExecutionUpdateAdmittedEventAttributes: ComparedByEncoding {
         public var request: [UInt8]
         public var origin: Temporal.UpdateAdmittedEventOrigin
 
@@ -2545,7 +2545,7 @@ extension Temporal.WorkflowExecutionUpdateAdmittedEventAttributes: ProtobufMessa
 }
 
 extension Temporal {
-    public struct WorkflowExecutionUpdateAcceptedEventAttributes: WireMessage {
+    public struct WorkflowExecutionUpdateAcceptedEventAttributes: ComparedByEncoding {
         public var protocolInstanceID: String
         public var acceptedRequestMessageID: String
         public var acceptedRequestSequencingEventID: Int64
@@ -2590,7 +2590,7 @@ extension Temporal.WorkflowExecutionUpdateAcceptedEventAttributes: ProtobufMessa
 }
 
 extension Temporal {
-    public struct WorkflowExecutionUpdateCompletedEventAttributes: WireMessage {
+    public struct WorkflowExecutionUpdateCompletedEventAttributes: ComparedByEncoding {
         public var meta: Temporal.Meta?
         public var outcome: [UInt8]
         public var acceptedEventID: Int64

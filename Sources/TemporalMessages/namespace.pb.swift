@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct NamespaceInfo: WireMessage {
+    public struct NamespaceInfo: ComparedByEncoding {
         public var name: String
         public var state: Temporal.NamespaceState
         public var description: String
@@ -92,7 +92,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
 }
 
 extension Temporal {
-    public struct NamespaceConfig: WireMessage {
+    public struct NamespaceConfig: ComparedByEncoding {
         public var workflowExecutionRetentionTtl: Temporal.Duration?
         public var historyArchivalState: Temporal.ArchivalState
         public var visibilityArchivalState: Temporal.ArchivalState

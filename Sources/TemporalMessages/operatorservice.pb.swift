@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct ListSearchAttributesRequest: WireMessage {
+    public struct ListSearchAttributesRequest: ComparedByEncoding {
         public var namespace: String
 
         public init(namespace: String = "") {
@@ -40,7 +40,7 @@ extension Temporal.ListSearchAttributesRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListSearchAttributesResponse: WireMessage {
+    public struct ListSearchAttributesResponse: ComparedByEncoding {
         public var customAttributes: [String: Temporal.IndexedValueType]
         public var systemAttributes: [String: Temporal.IndexedValueType]
         public var storageSchema: [String: String]
@@ -84,7 +84,7 @@ extension Temporal.ListSearchAttributesResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct AddSearchAttributesRequest: WireMessage {
+    public struct AddSearchAttributesRequest: ComparedByEncoding {
         public var searchAttributes: [String: Temporal.IndexedValueType]
         public var namespace: String
 
@@ -122,7 +122,7 @@ extension Temporal.AddSearchAttributesRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct AddSearchAttributesResponse: WireMessage {
+    public struct AddSearchAttributesResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -150,7 +150,7 @@ extension Temporal.AddSearchAttributesResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RemoveSearchAttributesRequest: WireMessage {
+    public struct RemoveSearchAttributesRequest: ComparedByEncoding {
         public var searchAttributes: [String]
         public var namespace: String
 
@@ -188,7 +188,7 @@ extension Temporal.RemoveSearchAttributesRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RemoveSearchAttributesResponse: WireMessage {
+    public struct RemoveSearchAttributesResponse: ComparedByEncoding {
         public init() {
         }
     }

@@ -8,7 +8,7 @@ import RaftoralProtobuf
 
 extension Temporal {
     /// What workers and the server tell each other within workflow tasks.
-    public struct Message: WireMessage {
+    public struct Message: ComparedByEncoding {
         public var id: String
         public var protocolInstanceID: String
         public var body: Temporal.AnyValue?

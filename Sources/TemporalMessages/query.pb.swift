@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct WorkflowQuery: WireMessage {
+    public struct WorkflowQuery: ComparedByEncoding {
         public var queryType: String
         public var queryArgs: [UInt8]
         public var header: [UInt8]
@@ -48,7 +48,7 @@ extension Temporal.WorkflowQuery: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowQueryResult: WireMessage {
+    public struct WorkflowQueryResult: ComparedByEncoding {
         public var resultType: Temporal.QueryResultType
         public var answer: [UInt8]
         public var errorMessage: String
@@ -93,7 +93,7 @@ extension Temporal.WorkflowQueryResult: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct QueryRejected: WireMessage {
+    public struct QueryRejected: ComparedByEncoding {
         public var status: Temporal.WorkflowExecutionStatus
 
         public init(status: Temporal.WorkflowExecutionStatus = .unspecified) {

@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct ClusterReplicationConfig: WireMessage {
+    public struct ClusterReplicationConfig: ComparedByEncoding {
         public var clusterName: String
 
         public init(clusterName: String = "") {
@@ -40,7 +40,7 @@ extension Temporal.ClusterReplicationConfig: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct NamespaceReplicationConfig: WireMessage {
+    public struct NamespaceReplicationConfig: ComparedByEncoding {
         public var activeClusterName: String
         public var clusters: [Temporal.ClusterReplicationConfig]
 

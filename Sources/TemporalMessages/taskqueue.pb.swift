@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct TaskQueue: WireMessage {
+    public struct TaskQueue: ComparedByEncoding {
         public var name: String
         public var kind: Temporal.TaskQueueKind
         public var normalName: String
@@ -48,7 +48,7 @@ extension Temporal.TaskQueue: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TaskQueueMetadata: WireMessage {
+    public struct TaskQueueMetadata: ComparedByEncoding {
         public var maxTasksPerSecond: Temporal.DoubleValue?
 
         public init(maxTasksPerSecond: Temporal.DoubleValue? = nil) {
@@ -81,7 +81,7 @@ extension Temporal.TaskQueueMetadata: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct StickyExecutionAttributes: WireMessage {
+    public struct StickyExecutionAttributes: ComparedByEncoding {
         public var workerTaskQueue: Temporal.TaskQueue?
         public var scheduleToStartTimeout: Temporal.Duration?
 
@@ -118,7 +118,7 @@ extension Temporal.StickyExecutionAttributes: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollerInfo: WireMessage {
+    public struct PollerInfo: ComparedByEncoding {
         public var lastAccessTime: Temporal.Timestamp?
         public var identity: String
         public var ratePerSecond: Double
@@ -159,7 +159,7 @@ extension Temporal.PollerInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TaskQueueStats: WireMessage {
+    public struct TaskQueueStats: ComparedByEncoding {
         public var approximateBacklogCount: Int64
         public var approximateBacklogAge: Temporal.Duration?
         public var tasksAddRate: Float

@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct Meta: WireMessage {
+    public struct Meta: ComparedByEncoding {
         public var updateID: String
         public var identity: String
 
@@ -44,7 +44,7 @@ extension Temporal.Meta: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Request: WireMessage {
+    public struct Request: ComparedByEncoding {
         public var meta: Temporal.Meta?
         public var input: [UInt8]
         public var requestID: String
@@ -85,7 +85,7 @@ extension Temporal.Request: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Input: WireMessage {
+    public struct Input: ComparedByEncoding {
         public var header: [UInt8]
         public var name: String
         public var args: [UInt8]
@@ -126,7 +126,7 @@ extension Temporal.Input: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Acceptance: WireMessage {
+    public struct Acceptance: ComparedByEncoding {
         public var acceptedRequestMessageID: String
         public var acceptedRequestSequencingEventID: Int64
         public var acceptedRequest: [UInt8]
@@ -167,7 +167,7 @@ extension Temporal.Acceptance: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Rejection: WireMessage {
+    public struct Rejection: ComparedByEncoding {
         public var rejectedRequestMessageID: String
         public var failure: [UInt8]
 
@@ -204,7 +204,7 @@ extension Temporal.Rejection: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Response: WireMessage {
+    public struct Response: ComparedByEncoding {
         public var meta: Temporal.Meta?
         public var outcome: [UInt8]
 
@@ -241,7 +241,7 @@ extension Temporal.Response: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct Outcome: WireMessage {
+    public struct Outcome: ComparedByEncoding {
         public var value: Value?
 
         public init(value: Value? = nil) {
@@ -302,7 +302,7 @@ extension Temporal.Outcome.Value {
 }
 
 extension Temporal {
-    public struct UpdateRef: WireMessage {
+    public struct UpdateRef: ComparedByEncoding {
         public var workflowExecution: Temporal.WorkflowExecution?
         public var updateID: String
 
@@ -339,7 +339,7 @@ extension Temporal.UpdateRef: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WaitPolicy: WireMessage {
+    public struct WaitPolicy: ComparedByEncoding {
         public var lifecycleStage: Temporal.UpdateWorkflowExecutionLifecycleStage
 
         public init(lifecycleStage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified) {

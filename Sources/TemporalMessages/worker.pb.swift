@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct WorkerHostInfo: WireMessage {
+    public struct WorkerHostInfo: ComparedByEncoding {
         public var hostName: String
         public var processID: String
         public var workerGroupingKey: String
@@ -49,7 +49,7 @@ extension Temporal.WorkerHostInfo: ProtobufMessage {
 
 extension Temporal {
     /// What lists show of a worker's report. The whole report is passed on as it came.
-    public struct WorkerHeartbeat: WireMessage {
+    public struct WorkerHeartbeat: ComparedByEncoding {
         public var workerInstanceKey: String
         public var workerIdentity: String
         public var hostInfo: Temporal.WorkerHostInfo?
@@ -118,7 +118,7 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkerInfo: WireMessage {
+    public struct WorkerInfo: ComparedByEncoding {
         public var workerHeartbeat: [UInt8]
 
         public init(workerHeartbeat: [UInt8] = []) {
@@ -151,7 +151,7 @@ extension Temporal.WorkerInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkerListInfo: WireMessage {
+    public struct WorkerListInfo: ComparedByEncoding {
         public var workerInstanceKey: String
         public var workerIdentity: String
         public var taskQueue: String

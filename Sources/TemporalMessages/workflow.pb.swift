@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct WorkflowExecutionInfo: WireMessage {
+    public struct WorkflowExecutionInfo: ComparedByEncoding {
         public var execution: Temporal.WorkflowExecution?
         public var type: Temporal.WorkflowType?
         public var startTime: Temporal.Timestamp?
@@ -108,7 +108,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionExtendedInfo: WireMessage {
+    public struct WorkflowExecutionExtendedInfo: ComparedByEncoding {
         public var executionExpirationTime: Temporal.Timestamp?
         public var runExpirationTime: Temporal.Timestamp?
         public var cancelRequested: Bool
@@ -153,7 +153,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct WorkflowExecutionConfig: WireMessage {
+    public struct WorkflowExecutionConfig: ComparedByEncoding {
         public var taskQueue: Temporal.TaskQueue?
         public var workflowExecutionTimeout: Temporal.Duration?
         public var workflowRunTimeout: Temporal.Duration?
@@ -202,7 +202,7 @@ extension Temporal.WorkflowExecutionConfig: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PendingWorkflowTaskInfo: WireMessage {
+    public struct PendingWorkflowTaskInfo: ComparedByEncoding {
         public var state: Temporal.PendingWorkflowTaskState
         public var scheduledTime: Temporal.Timestamp?
         public var originalScheduledTime: Temporal.Timestamp?
@@ -251,7 +251,7 @@ extension Temporal.PendingWorkflowTaskInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PendingChildExecutionInfo: WireMessage {
+    public struct PendingChildExecutionInfo: ComparedByEncoding {
         public var workflowID: String
         public var runID: String
         public var workflowTypeName: String
@@ -300,7 +300,7 @@ extension Temporal.PendingChildExecutionInfo: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PendingActivityInfo: WireMessage {
+    public struct PendingActivityInfo: ComparedByEncoding {
         public var activityID: String
         public var activityType: Temporal.ActivityType?
         public var state: Temporal.PendingActivityState

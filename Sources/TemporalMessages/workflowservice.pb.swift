@@ -7,7 +7,7 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct GetSystemInfoRequest: WireMessage {
+    public struct GetSystemInfoRequest: ComparedByEncoding {
         public init() {
         }
     }
@@ -35,7 +35,7 @@ extension Temporal.GetSystemInfoRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct GetSystemInfoResponse: WireMessage {
+    public struct GetSystemInfoResponse: ComparedByEncoding {
         public var serverVersion: String
         public var capabilities: Temporal.GetSystemInfoResponse.Capabilities?
 
@@ -136,7 +136,7 @@ extension Temporal.GetSystemInfoResponse.Capabilities: ProtobufMapped {
 }
 
 extension Temporal {
-    public struct GetClusterInfoRequest: WireMessage {
+    public struct GetClusterInfoRequest: ComparedByEncoding {
         public init() {
         }
     }
@@ -164,7 +164,7 @@ extension Temporal.GetClusterInfoRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct GetClusterInfoResponse: WireMessage {
+    public struct GetClusterInfoResponse: ComparedByEncoding {
         public var supportedClients: [String: String]
         public var serverVersion: String
         public var clusterID: String
@@ -222,7 +222,7 @@ extension Temporal.GetClusterInfoResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeNamespaceRequest: WireMessage {
+    public struct DescribeNamespaceRequest: ComparedByEncoding {
         public var namespace: String
         public var id: String
 
@@ -259,7 +259,7 @@ extension Temporal.DescribeNamespaceRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeNamespaceResponse: WireMessage {
+    public struct DescribeNamespaceResponse: ComparedByEncoding {
         public var namespaceInfo: Temporal.NamespaceInfo?
         public var config: Temporal.NamespaceConfig?
         public var replicationConfig: Temporal.NamespaceReplicationConfig?
@@ -304,7 +304,7 @@ extension Temporal.DescribeNamespaceResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListNamespacesRequest: WireMessage {
+    public struct ListNamespacesRequest: ComparedByEncoding {
         public var pageSize: Int32
         public var nextPageToken: [UInt8]
 
@@ -341,7 +341,7 @@ extension Temporal.ListNamespacesRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListNamespacesResponse: WireMessage {
+    public struct ListNamespacesResponse: ComparedByEncoding {
         public var namespaces: [Temporal.DescribeNamespaceResponse]
         public var nextPageToken: [UInt8]
 
@@ -379,7 +379,7 @@ extension Temporal.ListNamespacesResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct StartWorkflowExecutionRequest: WireMessage {
+    public struct StartWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var workflowType: Temporal.WorkflowType?
@@ -492,7 +492,7 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct StartWorkflowExecutionResponse: WireMessage {
+    public struct StartWorkflowExecutionResponse: ComparedByEncoding {
         public var runID: String
         public var eagerWorkflowTask: Temporal.PollWorkflowTaskQueueResponse?
         public var started: Bool
@@ -541,7 +541,7 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct SignalWithStartWorkflowExecutionRequest: WireMessage {
+    public struct SignalWithStartWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var workflowType: Temporal.WorkflowType?
@@ -658,7 +658,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct SignalWithStartWorkflowExecutionResponse: WireMessage {
+    public struct SignalWithStartWorkflowExecutionResponse: ComparedByEncoding {
         public var runID: String
         public var started: Bool
         public var firstExecutionRunID: String
@@ -700,7 +700,7 @@ extension Temporal.SignalWithStartWorkflowExecutionResponse: ProtobufMessage {
 
 extension Temporal {
     /// `history` is a temporal.api.history.v1.History: its events are stored in this form.
-    public struct GetWorkflowExecutionHistoryResponse: WireMessage {
+    public struct GetWorkflowExecutionHistoryResponse: ComparedByEncoding {
         public var history: [UInt8]
         public var nextPageToken: [UInt8]
 
@@ -737,7 +737,7 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct GetWorkflowExecutionHistoryRequest: WireMessage {
+    public struct GetWorkflowExecutionHistoryRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var maximumPageSize: Int32
@@ -790,7 +790,7 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct GetWorkflowExecutionHistoryReverseRequest: WireMessage {
+    public struct GetWorkflowExecutionHistoryReverseRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var maximumPageSize: Int32
@@ -835,7 +835,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct GetWorkflowExecutionHistoryReverseResponse: WireMessage {
+    public struct GetWorkflowExecutionHistoryReverseResponse: ComparedByEncoding {
         public var history: [UInt8]
         public var nextPageToken: [UInt8]
 
@@ -872,7 +872,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollWorkflowTaskQueueRequest: WireMessage {
+    public struct PollWorkflowTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
         public var taskQueue: Temporal.TaskQueue?
         public var identity: String
@@ -913,7 +913,7 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollWorkflowTaskQueueResponse: WireMessage {
+    public struct PollWorkflowTaskQueueResponse: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var workflowExecution: Temporal.WorkflowExecution?
         public var workflowType: Temporal.WorkflowType?
@@ -1004,7 +1004,7 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondWorkflowTaskCompletedRequest: WireMessage {
+    public struct RespondWorkflowTaskCompletedRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var commands: [Temporal.Command]
         public var identity: String
@@ -1088,7 +1088,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondWorkflowTaskCompletedResponse: WireMessage {
+    public struct RespondWorkflowTaskCompletedResponse: ComparedByEncoding {
         public var workflowTask: Temporal.PollWorkflowTaskQueueResponse?
         public var activityTasks: [Temporal.PollActivityTaskQueueResponse]
         public var resetHistoryEventID: Int64
@@ -1130,7 +1130,7 @@ extension Temporal.RespondWorkflowTaskCompletedResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondWorkflowTaskFailedRequest: WireMessage {
+    public struct RespondWorkflowTaskFailedRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var cause: Temporal.WorkflowTaskFailedCause
         public var failure: [UInt8]
@@ -1179,7 +1179,7 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondWorkflowTaskFailedResponse: WireMessage {
+    public struct RespondWorkflowTaskFailedResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1207,7 +1207,7 @@ extension Temporal.RespondWorkflowTaskFailedResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollActivityTaskQueueRequest: WireMessage {
+    public struct PollActivityTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
         public var taskQueue: Temporal.TaskQueue?
         public var identity: String
@@ -1252,7 +1252,7 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollActivityTaskQueueResponse: WireMessage {
+    public struct PollActivityTaskQueueResponse: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var workflowNamespace: String
         public var workflowType: Temporal.WorkflowType?
@@ -1353,7 +1353,7 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordActivityTaskHeartbeatRequest: WireMessage {
+    public struct RecordActivityTaskHeartbeatRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var details: [UInt8]
         public var identity: String
@@ -1398,7 +1398,7 @@ extension Temporal.RecordActivityTaskHeartbeatRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordActivityTaskHeartbeatResponse: WireMessage {
+    public struct RecordActivityTaskHeartbeatResponse: ComparedByEncoding {
         public var cancelRequested: Bool
         public var activityPaused: Bool
         public var activityReset: Bool
@@ -1439,7 +1439,7 @@ extension Temporal.RecordActivityTaskHeartbeatResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordActivityTaskHeartbeatByIdRequest: WireMessage {
+    public struct RecordActivityTaskHeartbeatByIdRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var runID: String
@@ -1492,7 +1492,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordActivityTaskHeartbeatByIdResponse: WireMessage {
+    public struct RecordActivityTaskHeartbeatByIdResponse: ComparedByEncoding {
         public var cancelRequested: Bool
         public var activityPaused: Bool
         public var activityReset: Bool
@@ -1533,7 +1533,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCompletedRequest: WireMessage {
+    public struct RespondActivityTaskCompletedRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var result: [UInt8]
         public var identity: String
@@ -1578,7 +1578,7 @@ extension Temporal.RespondActivityTaskCompletedRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCompletedResponse: WireMessage {
+    public struct RespondActivityTaskCompletedResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1606,7 +1606,7 @@ extension Temporal.RespondActivityTaskCompletedResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCompletedByIdRequest: WireMessage {
+    public struct RespondActivityTaskCompletedByIdRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var runID: String
@@ -1659,7 +1659,7 @@ extension Temporal.RespondActivityTaskCompletedByIdRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCompletedByIdResponse: WireMessage {
+    public struct RespondActivityTaskCompletedByIdResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1687,7 +1687,7 @@ extension Temporal.RespondActivityTaskCompletedByIdResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskFailedRequest: WireMessage {
+    public struct RespondActivityTaskFailedRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var failure: [UInt8]
         public var identity: String
@@ -1736,7 +1736,7 @@ extension Temporal.RespondActivityTaskFailedRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskFailedResponse: WireMessage {
+    public struct RespondActivityTaskFailedResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1764,7 +1764,7 @@ extension Temporal.RespondActivityTaskFailedResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskFailedByIdRequest: WireMessage {
+    public struct RespondActivityTaskFailedByIdRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var runID: String
@@ -1821,7 +1821,7 @@ extension Temporal.RespondActivityTaskFailedByIdRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskFailedByIdResponse: WireMessage {
+    public struct RespondActivityTaskFailedByIdResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1849,7 +1849,7 @@ extension Temporal.RespondActivityTaskFailedByIdResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCanceledRequest: WireMessage {
+    public struct RespondActivityTaskCanceledRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var details: [UInt8]
         public var identity: String
@@ -1894,7 +1894,7 @@ extension Temporal.RespondActivityTaskCanceledRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCanceledResponse: WireMessage {
+    public struct RespondActivityTaskCanceledResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -1922,7 +1922,7 @@ extension Temporal.RespondActivityTaskCanceledResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCanceledByIdRequest: WireMessage {
+    public struct RespondActivityTaskCanceledByIdRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var runID: String
@@ -1975,7 +1975,7 @@ extension Temporal.RespondActivityTaskCanceledByIdRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondActivityTaskCanceledByIdResponse: WireMessage {
+    public struct RespondActivityTaskCanceledByIdResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2003,7 +2003,7 @@ extension Temporal.RespondActivityTaskCanceledByIdResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RequestCancelWorkflowExecutionRequest: WireMessage {
+    public struct RequestCancelWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var identity: String
@@ -2056,7 +2056,7 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RequestCancelWorkflowExecutionResponse: WireMessage {
+    public struct RequestCancelWorkflowExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2084,7 +2084,7 @@ extension Temporal.RequestCancelWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct SignalWorkflowExecutionRequest: WireMessage {
+    public struct SignalWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var signalName: String
@@ -2141,7 +2141,7 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct SignalWorkflowExecutionResponse: WireMessage {
+    public struct SignalWorkflowExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2169,7 +2169,7 @@ extension Temporal.SignalWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TerminateWorkflowExecutionRequest: WireMessage {
+    public struct TerminateWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var reason: String
@@ -2222,7 +2222,7 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct TerminateWorkflowExecutionResponse: WireMessage {
+    public struct TerminateWorkflowExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2250,7 +2250,7 @@ extension Temporal.TerminateWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListWorkflowExecutionsRequest: WireMessage {
+    public struct ListWorkflowExecutionsRequest: ComparedByEncoding {
         public var namespace: String
         public var pageSize: Int32
         public var nextPageToken: [UInt8]
@@ -2295,7 +2295,7 @@ extension Temporal.ListWorkflowExecutionsRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListWorkflowExecutionsResponse: WireMessage {
+    public struct ListWorkflowExecutionsResponse: ComparedByEncoding {
         public var executions: [Temporal.WorkflowExecutionInfo]
         public var nextPageToken: [UInt8]
 
@@ -2333,7 +2333,7 @@ extension Temporal.ListWorkflowExecutionsResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CountWorkflowExecutionsRequest: WireMessage {
+    public struct CountWorkflowExecutionsRequest: ComparedByEncoding {
         public var namespace: String
         public var query: String
 
@@ -2370,7 +2370,7 @@ extension Temporal.CountWorkflowExecutionsRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CountWorkflowExecutionsResponse: WireMessage {
+    public struct CountWorkflowExecutionsResponse: ComparedByEncoding {
         public var count: Int64
         public var groups: [Temporal.CountWorkflowExecutionsResponse.AggregationGroup]
 
@@ -2437,7 +2437,7 @@ extension Temporal.CountWorkflowExecutionsResponse.AggregationGroup: ProtobufMap
 }
 
 extension Temporal {
-    public struct RespondQueryTaskCompletedRequest: WireMessage {
+    public struct RespondQueryTaskCompletedRequest: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var completedType: Temporal.QueryResultType
         public var queryResult: [UInt8]
@@ -2490,7 +2490,7 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RespondQueryTaskCompletedResponse: WireMessage {
+    public struct RespondQueryTaskCompletedResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2518,7 +2518,7 @@ extension Temporal.RespondQueryTaskCompletedResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ShutdownWorkerRequest: WireMessage {
+    public struct ShutdownWorkerRequest: ComparedByEncoding {
         public var namespace: String
         public var stickyTaskQueue: String
         public var identity: String
@@ -2567,7 +2567,7 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ShutdownWorkerResponse: WireMessage {
+    public struct ShutdownWorkerResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2595,7 +2595,7 @@ extension Temporal.ShutdownWorkerResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordWorkerHeartbeatRequest: WireMessage {
+    public struct RecordWorkerHeartbeatRequest: ComparedByEncoding {
         public var namespace: String
         public var workerHeartbeat: [[UInt8]]
 
@@ -2633,7 +2633,7 @@ extension Temporal.RecordWorkerHeartbeatRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct RecordWorkerHeartbeatResponse: WireMessage {
+    public struct RecordWorkerHeartbeatResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -2661,7 +2661,7 @@ extension Temporal.RecordWorkerHeartbeatResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListWorkersRequest: WireMessage {
+    public struct ListWorkersRequest: ComparedByEncoding {
         public var namespace: String
         public var pageSize: Int32
         public var nextPageToken: [UInt8]
@@ -2706,7 +2706,7 @@ extension Temporal.ListWorkersRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ListWorkersResponse: WireMessage {
+    public struct ListWorkersResponse: ComparedByEncoding {
         public var workersInfo: [Temporal.WorkerInfo]
         public var nextPageToken: [UInt8]
         public var workers: [Temporal.WorkerListInfo]
@@ -2749,7 +2749,7 @@ extension Temporal.ListWorkersResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeWorkerRequest: WireMessage {
+    public struct DescribeWorkerRequest: ComparedByEncoding {
         public var namespace: String
         public var workerInstanceKey: String
 
@@ -2786,7 +2786,7 @@ extension Temporal.DescribeWorkerRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeWorkerResponse: WireMessage {
+    public struct DescribeWorkerResponse: ComparedByEncoding {
         public var workerInfo: Temporal.WorkerInfo?
 
         public init(workerInfo: Temporal.WorkerInfo? = nil) {
@@ -2819,7 +2819,7 @@ extension Temporal.DescribeWorkerResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct QueryWorkflowRequest: WireMessage {
+    public struct QueryWorkflowRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var query: Temporal.WorkflowQuery?
@@ -2864,7 +2864,7 @@ extension Temporal.QueryWorkflowRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct QueryWorkflowResponse: WireMessage {
+    public struct QueryWorkflowResponse: ComparedByEncoding {
         public var queryResult: [UInt8]
         public var queryRejected: Temporal.QueryRejected?
 
@@ -2901,7 +2901,7 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeWorkflowExecutionRequest: WireMessage {
+    public struct DescribeWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
 
@@ -2938,7 +2938,7 @@ extension Temporal.DescribeWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeWorkflowExecutionResponse: WireMessage {
+    public struct DescribeWorkflowExecutionResponse: ComparedByEncoding {
         public var executionConfig: Temporal.WorkflowExecutionConfig?
         public var workflowExecutionInfo: Temporal.WorkflowExecutionInfo?
         public var pendingActivities: [Temporal.PendingActivityInfo]
@@ -2993,7 +2993,7 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeTaskQueueRequest: WireMessage {
+    public struct DescribeTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
         public var taskQueue: Temporal.TaskQueue?
         public var taskQueueType: Temporal.TaskQueueType
@@ -3038,7 +3038,7 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct DescribeTaskQueueResponse: WireMessage {
+    public struct DescribeTaskQueueResponse: ComparedByEncoding {
         public var pollers: [Temporal.PollerInfo]
         public var stats: Temporal.TaskQueueStats?
 
@@ -3076,7 +3076,7 @@ extension Temporal.DescribeTaskQueueResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpdateWorkflowExecutionRequest: WireMessage {
+    public struct UpdateWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var firstExecutionRunID: String
@@ -3125,7 +3125,7 @@ extension Temporal.UpdateWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpdateWorkflowExecutionResponse: WireMessage {
+    public struct UpdateWorkflowExecutionResponse: ComparedByEncoding {
         public var updateRef: Temporal.UpdateRef?
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
@@ -3166,7 +3166,7 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollWorkflowExecutionUpdateRequest: WireMessage {
+    public struct PollWorkflowExecutionUpdateRequest: ComparedByEncoding {
         public var namespace: String
         public var updateRef: Temporal.UpdateRef?
         public var identity: String
@@ -3211,7 +3211,7 @@ extension Temporal.PollWorkflowExecutionUpdateRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PollWorkflowExecutionUpdateResponse: WireMessage {
+    public struct PollWorkflowExecutionUpdateResponse: ComparedByEncoding {
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
         public var updateRef: Temporal.UpdateRef?
@@ -3252,7 +3252,7 @@ extension Temporal.PollWorkflowExecutionUpdateResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ExecuteMultiOperationRequest: WireMessage {
+    public struct ExecuteMultiOperationRequest: ComparedByEncoding {
         public var namespace: String
         public var operations: [Temporal.ExecuteMultiOperationRequest.Operation]
 
@@ -3342,7 +3342,7 @@ extension Temporal.ExecuteMultiOperationRequest.Operation.Operation {
 }
 
 extension Temporal {
-    public struct ExecuteMultiOperationResponse: WireMessage {
+    public struct ExecuteMultiOperationResponse: ComparedByEncoding {
         public var responses: [Temporal.ExecuteMultiOperationResponse.Response]
 
         public init(responses: [Temporal.ExecuteMultiOperationResponse.Response] = []) {
@@ -3428,7 +3428,7 @@ extension Temporal.ExecuteMultiOperationResponse.Response.Response {
 }
 
 extension Temporal {
-    public struct ResetWorkflowExecutionRequest: WireMessage {
+    public struct ResetWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
         public var reason: String
@@ -3490,7 +3490,7 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ResetWorkflowExecutionResponse: WireMessage {
+    public struct ResetWorkflowExecutionResponse: ComparedByEncoding {
         public var runID: String
 
         public init(runID: String = "") {
@@ -3523,7 +3523,7 @@ extension Temporal.ResetWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PauseActivityExecutionRequest: WireMessage {
+    public struct PauseActivityExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var activityID: String
@@ -3580,7 +3580,7 @@ extension Temporal.PauseActivityExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PauseActivityExecutionResponse: WireMessage {
+    public struct PauseActivityExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -3608,7 +3608,7 @@ extension Temporal.PauseActivityExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UnpauseActivityExecutionRequest: WireMessage {
+    public struct UnpauseActivityExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var activityID: String
@@ -3669,7 +3669,7 @@ extension Temporal.UnpauseActivityExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UnpauseActivityExecutionResponse: WireMessage {
+    public struct UnpauseActivityExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -3697,7 +3697,7 @@ extension Temporal.UnpauseActivityExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ResetActivityExecutionRequest: WireMessage {
+    public struct ResetActivityExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var activityID: String
@@ -3766,7 +3766,7 @@ extension Temporal.ResetActivityExecutionRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ResetActivityExecutionResponse: WireMessage {
+    public struct ResetActivityExecutionResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -3794,7 +3794,7 @@ extension Temporal.ResetActivityExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpdateActivityExecutionOptionsRequest: WireMessage {
+    public struct UpdateActivityExecutionOptionsRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
         public var activityID: String
@@ -3859,7 +3859,7 @@ extension Temporal.UpdateActivityExecutionOptionsRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpdateActivityExecutionOptionsResponse: WireMessage {
+    public struct UpdateActivityExecutionOptionsResponse: ComparedByEncoding {
         public var activityOptions: Temporal.ActivityOptions?
 
         public init(activityOptions: Temporal.ActivityOptions? = nil) {
@@ -3892,7 +3892,7 @@ extension Temporal.UpdateActivityExecutionOptionsResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct PauseActivityRequest: WireMessage {
+    public struct PauseActivityRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var identity: String
@@ -3973,7 +3973,7 @@ extension Temporal.PauseActivityRequest.Activity {
 }
 
 extension Temporal {
-    public struct PauseActivityResponse: WireMessage {
+    public struct PauseActivityResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -4001,7 +4001,7 @@ extension Temporal.PauseActivityResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UnpauseActivityRequest: WireMessage {
+    public struct UnpauseActivityRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var identity: String
@@ -4079,7 +4079,7 @@ extension Temporal.UnpauseActivityRequest.Activity {
 }
 
 extension Temporal {
-    public struct UnpauseActivityResponse: WireMessage {
+    public struct UnpauseActivityResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -4107,7 +4107,7 @@ extension Temporal.UnpauseActivityResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct ResetActivityRequest: WireMessage {
+    public struct ResetActivityRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var identity: String
@@ -4197,7 +4197,7 @@ extension Temporal.ResetActivityRequest.Activity {
 }
 
 extension Temporal {
-    public struct ResetActivityResponse: WireMessage {
+    public struct ResetActivityResponse: ComparedByEncoding {
         public init() {
         }
     }
@@ -4225,7 +4225,7 @@ extension Temporal.ResetActivityResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct UpdateActivityOptionsRequest: WireMessage {
+    public struct UpdateActivityOptionsRequest: ComparedByEncoding {
         public var namespace: String
         public var execution: Temporal.WorkflowExecution?
         public var identity: String
@@ -4315,7 +4315,7 @@ extension Temporal.UpdateActivityOptionsRequest.Activity {
 }
 
 extension Temporal {
-    public struct UpdateActivityOptionsResponse: WireMessage {
+    public struct UpdateActivityOptionsResponse: ComparedByEncoding {
         public var activityOptions: Temporal.ActivityOptions?
 
         public init(activityOptions: Temporal.ActivityOptions? = nil) {
@@ -4348,7 +4348,7 @@ extension Temporal.UpdateActivityOptionsResponse: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CountWorkersRequest: WireMessage {
+    public struct CountWorkersRequest: ComparedByEncoding {
         public var namespace: String
         public var query: String
 
@@ -4385,7 +4385,7 @@ extension Temporal.CountWorkersRequest: ProtobufMessage {
 }
 
 extension Temporal {
-    public struct CountWorkersResponse: WireMessage {
+    public struct CountWorkersResponse: ComparedByEncoding {
         public var count: Int64
 
         public init(count: Int64 = 0) {

@@ -39,6 +39,8 @@ class Schema:
         # Of the file with the services, and the modules that have their messages.
         self.services_name: str = content.pop("services", "Services")
         self.modules: list[str] = content.pop("modules", [])
+        # What whole messages conform to.
+        self.protocol: str = content.pop("protocol", "WireMessage")
         self.sections = {name: Section(**section) for name, section in content.items()}
         self.messages = {message.full_name: message for file in files for message in file.messages}
         self.enums = {enum.full_name: enum for file in files for enum in file.enums}

@@ -105,7 +105,7 @@ class Writer:
     def declaration(self, message: proto.Message) -> list[str]:
         name = self.schema.swift[message.full_name]
         is_message = self.is_whole(message) and not self.schema.is_core(message)
-        protocols = "WireMessage" if is_message else "Equatable, Sendable"
+        protocols = self.schema.protocol if is_message else "Equatable, Sendable"
         if self.schema.is_command(message):
             (choice,) = self.values.choices(message)
             return [*within(name, self.alternatives(choice, name.split(".")[-1], protocols, message.comment)), ""]

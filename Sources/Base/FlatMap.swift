@@ -12,7 +12,7 @@ public struct FlatMap<Key: Comparable, Value> {
     /// Precondition: no key is there twice.
     @inlinable
     public init(_ elements: some Sequence<Element>) {
-        self.elements = elements.sorted { $0.key < $1.key }
+        self.elements = elements.ordered { $0.key < $1.key }
     }
 
     @inlinable

@@ -86,7 +86,7 @@ package enum ClusterCommands {
             for member in status.members where !member.diskProblem.isEmpty { texts[member.nodeID] = member.diskProblem }
         }
 
-        func print() { for (_, text) in texts.sorted(by: { $0.key < $1.key }) { Console.out("! \(text)") } }
+        func print() { for (_, text) in texts.ordered(by: { $0.key < $1.key }) { Console.out("! \(text)") } }
     }
 
     struct TransferLeader: ClientCommand {

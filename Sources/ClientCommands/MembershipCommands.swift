@@ -26,7 +26,7 @@ extension ClusterCommands {
             // Removed, and still counted by a group that cannot do without them.
             let leaving = Set(leaders.values.flatMap(\.status.replicas).map(\.nodeID)).subtracting(
                 asked.members.map(\.nodeID))
-            let leavingRows = leaving.sorted().map { node in
+            let leavingRows = leaving.ordered().map { node in
                 ["\(node)", "removed", "-"] + groups.map { part(of: node, in: leaders[$0]) ?? "-" }
             }
             Console.out("cluster \(asked.clusterID), protocol level \(asked.protocolLevel)")

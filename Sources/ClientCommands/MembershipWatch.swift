@@ -77,7 +77,7 @@ struct MembershipWatch {
             let left = views.values.filter(unfinished)
             // Group 0 always exists; without its leader nothing is known.
             if views[.membership] != nil, left.isEmpty { return }
-            let names = left.map(\.status.groupID).sorted().map { "group \($0)" }.joined(separator: ", ")
+            let names = left.map(\.status.groupID).ordered().map { "group \($0)" }.joined(separator: ", ")
             let limits = left.first { !$0.isLeaders }.map { "; \($0.limits)" } ?? ""
             let state = (names.isEmpty ? "no leader is known" : names) + limits
             // Beside the answer, which others may read.

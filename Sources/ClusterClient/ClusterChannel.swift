@@ -289,7 +289,7 @@ public final class ClusterChannel {
     }
 
     private func release() {
-        let calls = waiting.sorted { $0.key < $1.key }.map(\.value)
+        let calls = waiting.ordered { $0.key < $1.key }.map(\.value)
         waiting = [:]
         for call in calls {
             call.timer?.cancel()

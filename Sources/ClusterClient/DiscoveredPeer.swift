@@ -31,7 +31,7 @@ public struct DiscoveredPeer: Equatable, Sendable {
 package func joinTargets(_ found: [DiscoveredPeer]) -> [HostPort] {
     let leaders = found.filter { $0.role == .leader }.map(\.address) + found.compactMap(\.leaderAddress)
     var seen: Set<HostPort> = []
-    return (leaders + found.sorted { $0.latency < $1.latency }.map(\.address)).filter { seen.insert($0).inserted }
+    return (leaders + found.ordered { $0.latency < $1.latency }.map(\.address)).filter { seen.insert($0).inserted }
 }
 
 /// The id that a joiner expects: one above the highest that any peer has ever heard of; 1 without peers.

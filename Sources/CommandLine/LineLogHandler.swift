@@ -2,6 +2,7 @@ import ArgumentParser
 import FoundationEssentials
 import Logging
 import Raftoral
+import RaftoralBase
 import RaftoralClientCommands
 
 /// One line per event on standard error, as text or as JSON.
@@ -41,7 +42,7 @@ enum LogFormat: String, ExpressibleByArgument {
         let time = Date().formatted(.iso8601.year().month().day().time(includingFractionalSeconds: true))
         switch self {
         case .text:
-            let pairs = details.sorted { $0.key < $1.key }.map { " \($0.key)=\(Self.quoted($0.value))" }.joined()
+            let pairs = details.ordered { $0.key < $1.key }.map { " \($0.key)=\(Self.quoted($0.value))" }.joined()
             return "\(time) \(level) \(message.escapingControls())\(pairs)"
         case .json:
             var fields = ["time": time, "level": "\(level)", "message": message, "logger": logger]

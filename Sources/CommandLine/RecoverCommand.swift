@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import Raftoral
+import RaftoralBase
 import RaftoralClientCommands
 import RaftoralReactor
 import RaftoralNode
@@ -58,7 +59,7 @@ extension ClusterRecovery.Report {
     var lines: [String] {
         var lines = ["\(directory) holds node \(nodeID) of cluster \(clusterID)."]
         for group in groups {
-            let voters = Set(group.configuration.voters + group.configuration.votersOutgoing).sorted()
+            let voters = Set(group.configuration.voters + group.configuration.votersOutgoing).ordered()
             lines.append(
                 "  group \(group.group): entries up to \(group.last.index) of term \(group.last.term), known to be "
                     + "committed up to \(group.knownCommit); "

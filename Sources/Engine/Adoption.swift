@@ -44,7 +44,7 @@ extension Execution {
         _ = add(
             .workflowExecutionStartedEventAttributes(startAttributes(start)), at: function.startedMilliseconds,
             index: id.index)
-        for record in function.records.sorted(by: { ($0.index, $0.position) < ($1.index, $1.position) }) {
+        for record in function.records.ordered(by: { ($0.index, $0.position) < ($1.index, $1.position) }) {
             history.append(record)
             guard record.kind == .timer else { continue }
             let started = history.count

@@ -43,7 +43,7 @@ struct ClusterClock {
         if !isKnown {
             // A majority has just voted, and each said what time it is. Of an even number the earlier one of the middle:
             // one clock that is ahead must not fire every timer.
-            let offsets = ([wallOffset] + voters.compactMap { peers[$0] }).sorted()
+            let offsets = ([wallOffset] + voters.compactMap { peers[$0] }).ordered()
             offset = offsets[(offsets.count - 1) / 2]
             (isKnown, adjustedAt) = (true, now)
             peers = FlatMap()

@@ -29,7 +29,7 @@ extension WorkflowGroupMachine: FunctionRuns {
     }
 
     /// The nodes that own runs which are not over, in order.
-    var owners: [NodeID] { Set(executions.functionOwners + machine.owners).sorted() }
+    var owners: [NodeID] { Set(executions.functionOwners + machine.owners).ordered() }
 
     var replicatedLimits: WorkflowLimits? { machine.replicatedLimits }
 

@@ -81,7 +81,7 @@ final class MembershipMachine: ReplicatedMachine {
         guard member(id) == nil, !state.removedNodeIDs.contains(id) else { return .idInUse(id) }
         state.highestNodeID = max(state.highestNodeID, id)
         state.members.append(MembershipRecord(nodeID: id, address: add.address, requestID: add.requestID))
-        state.members.sort { $0.nodeID < $1.nodeID }
+        state.members = state.members.ordered { $0.nodeID < $1.nodeID }
         return .added(id)
     }
 
@@ -101,7 +101,7 @@ final class MembershipMachine: ReplicatedMachine {
         guard state.members.count > 1 else { return .lastNode }
         state.members.remove(at: index)
         state.removedNodeIDs.append(node)
-        state.removedNodeIDs.sort()
+        state.removedNodeIDs = state.removedNodeIDs.ordered()
         raiseProtocolLevel()
         return .done
     }

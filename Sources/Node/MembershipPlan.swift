@@ -43,18 +43,18 @@ struct MembershipPlan {
         return removal ?? ownRemoval ?? arrival ?? promotion ?? succession ?? .none
     }
 
-    private var voters: [NodeID] { configuration.voters.sorted() }
+    private var voters: [NodeID] { configuration.voters.ordered() }
     private var stayingVoters: [NodeID] { voters.filter { !removed.contains($0) } }
 
     /// The learner that becomes a voter next.
     private var successor: NodeID? {
-        configuration.learners.sorted().first { caughtUp.contains($0) && wanted.contains($0) }
+        configuration.learners.ordered().first { caughtUp.contains($0) && wanted.contains($0) }
     }
 
     /// A learner goes at once. A voter goes when those that stay can continue without it; the place of one that is full of
     /// voters goes to a learner in the same step, so that there is never one voter fewer.
     private var removal: Step? {
-        if let learner = configuration.learners.sorted().first(where: removed.contains) {
+        if let learner = configuration.learners.ordered().first(where: removed.contains) {
             return .change([ConfChangeSingle(kind: .remove, node: learner)])
         }
         for voter in voters where removed.contains(voter) && voter != leader {

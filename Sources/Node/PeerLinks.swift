@@ -226,7 +226,7 @@ final class PeerLink {
     }
 
     private func giveUpParts() {
-        let groups = Set(parts.map(\.group)).sorted()
+        let groups = Set(parts.map(\.group)).ordered()
         parts.removeAll()
         for group in groups { onSnapshotSent(group, false) }
     }

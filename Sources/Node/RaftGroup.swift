@@ -144,7 +144,7 @@ final class RaftGroup {
     var isVoter: Bool { configuration.isVoter(node) }
     var members: [NodeID] {
         let all = configuration.voters + configuration.votersOutgoing + configuration.learners
-        return Set(all + configuration.learnersNext).sorted()
+        return Set(all + configuration.learnersNext).ordered()
     }
 
     // MARK: - In

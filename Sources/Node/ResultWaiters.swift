@@ -33,21 +33,21 @@ struct ResultWaiters {
     mutating func runEnded(_ run: RunID) {
         guard let waiters = byRun.removeValue(forKey: run) else { return }
         count -= waiters.count
-        for key in waiters.keys.sorted() { _ = waiters[key]?.answerIfEnded() }
+        for key in waiters.keys.ordered() { _ = waiters[key]?.answerIfEnded() }
     }
 
     /// After a snapshot: runs may have ended unseen.
     mutating func recheck() {
-        for run in byRun.keys.sorted() {
+        for run in byRun.keys.ordered() {
             guard let waiters = byRun[run] else { continue }
-            for key in waiters.keys.sorted() where waiters[key]?.answerIfEnded() == true { remove(key, for: run) }
+            for key in waiters.keys.ordered() where waiters[key]?.answerIfEnded() == true { remove(key, for: run) }
         }
     }
 
     /// The node goes: whoever waits asks another one.
     mutating func failAll() {
-        let all = byRun.keys.sorted().flatMap { run in
-            (byRun[run] ?? [:]).sorted { $0.key < $1.key }.map { $0.value.call }
+        let all = byRun.keys.ordered().flatMap { run in
+            (byRun[run] ?? [:]).ordered { $0.key < $1.key }.map { $0.value.call }
         }
         byRun = [:]
         count = 0

@@ -184,7 +184,7 @@ public struct FieldWriter {
         _ values: [Key: Value], _ precedes: (Key, Key) -> Bool,
         _ fill: (UnsafeMutablePointer<Entry>, Key, Value) -> Void
     ) -> UnsafeMutablePointer<UnsafeMutablePointer<Entry>?>? {
-        list(values.sorted { precedes($0.key, $1.key) }) { key, value in
+        list(values.ordered { precedes($0.key, $1.key) }) { key, value in
             let entry = allocate(Entry.self, count: 1)
             fill(entry, key, value)
             return entry

@@ -185,8 +185,8 @@ extension Members {
 extension ConfState {
     /// Equal but for the order of the lists.
     func describesSame(as other: ConfState) -> Bool {
-        voters.sorted() == other.voters.sorted() && learners.sorted() == other.learners.sorted()
-            && votersOutgoing.sorted() == other.votersOutgoing.sorted()
-            && learnersNext.sorted() == other.learnersNext.sorted() && autoLeave == other.autoLeave
+        voters.ordered() == other.voters.ordered() && learners.ordered() == other.learners.ordered()
+            && votersOutgoing.ordered() == other.votersOutgoing.ordered()
+            && learnersNext.ordered() == other.learnersNext.ordered() && autoLeave == other.autoLeave
     }
 }

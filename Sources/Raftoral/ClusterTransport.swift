@@ -71,11 +71,11 @@ public final class ClusterTransport {
     public func address(of node: NodeID) -> HostPort? { addresses[node] }
 
     /// In ascending order.
-    public var nodeIDs: [NodeID] { addresses.keys.sorted() }
+    public var nodeIDs: [NodeID] { addresses.keys.ordered() }
 
     /// In the order of their ids.
     public var nodes: [PeerAddress] {
-        addresses.map { PeerAddress(nodeID: $0.key, address: $0.value) }.sorted { $0.nodeID < $1.nodeID }
+        addresses.map { PeerAddress(nodeID: $0.key, address: $0.value) }.ordered { $0.nodeID < $1.nodeID }
     }
 
     // MARK: - Sending

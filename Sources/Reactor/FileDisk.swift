@@ -41,7 +41,7 @@ public final class FileDisk: Disk {
             if name != ".", name != ".." { names.append(name) }
         }
         if errno != 0 { throw DiskError(errno: errno, "list", directory) }
-        return names.sorted()
+        return names.ordered()
     }
 
     public func open(_ path: String, _ mode: DiskOpenMode) throws(DiskError) -> any DiskFile {

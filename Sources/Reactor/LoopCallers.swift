@@ -68,7 +68,7 @@ package final class LoopCallers: @unchecked Sendable {
         let callers: [@Sendable () -> Void] = lock.withLock {
             guard isOver() else { return [] }
             defer { waiting = [:] }
-            return waiting.sorted { $0.key < $1.key }.map(\.value)
+            return waiting.ordered { $0.key < $1.key }.map(\.value)
         }
         for giveUp in callers { giveUp() }
     }

@@ -137,7 +137,7 @@ package final class SnapshotSender<Group: SnapshotGroup> {
     /// Drops what nobody fetches any more.
     package func tick() {
         if images.isEmpty, receivers.isEmpty { return }
-        for (receiver, time) in receivers.sorted(by: { ($0.key.group, $0.key.node) < ($1.key.group, $1.key.node) }) {
+        for (receiver, time) in receivers.ordered(by: { ($0.key.group, $0.key.node) < ($1.key.group, $1.key.node) }) {
             let group = groups.first { $0.id == receiver.group }
             if group?.progress(of: receiver.node)?.state != .snapshot {
                 receivers[receiver] = nil

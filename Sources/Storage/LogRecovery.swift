@@ -21,7 +21,7 @@ struct SegmentList {
 
     init(directory: String, disk: any Disk) throws(StorageError) {
         let names = try onDisk { () throws(DiskError) in try disk.list(directory) }
-        numbers = names.compactMap(LogFormat.segmentNumber).sorted()
+        numbers = names.compactMap(LogFormat.segmentNumber).ordered()
         for (before, number) in zip(numbers, numbers.dropFirst()) where number != before + 1 {
             throw .damaged(
                 file: filePath(directory, LogFormat.segmentName(before + 1)), offset: 0,
@@ -95,7 +95,7 @@ struct GroupFold {
     /// What the groups are in the end, or which rule they break.
     consuming func finish() -> Result<[GroupID: RecoveredGroup], GroupProblem> {
         var recovered: [GroupID: RecoveredGroup] = [:]
-        for (group, folded) in groups.sorted(by: { $0.key < $1.key }) {
+        for (group, folded) in groups.ordered(by: { $0.key < $1.key }) {
             let state = folded.state
             var entries = folded.entries
             if state.last.index == state.start.index {

@@ -35,7 +35,7 @@ public final class MemoryDisk: Disk, @unchecked Sendable {
             guard let names = content.directories[normalized(directory)] else {
                 throw DiskError(kind: .notFound, operation: "list", path: directory, reason: "no such directory")
             }
-            return names.keys.sorted()
+            return names.keys.ordered()
         }
     }
 

@@ -24,7 +24,7 @@ public final class OverlayDisk: Disk, @unchecked Sendable {
         for (path, file) in changed {
             if file == nil { names.remove(fileName(path)) } else { names.insert(fileName(path)) }
         }
-        return names.sorted()
+        return names.ordered()
     }
 
     public func open(_ path: String, _ mode: DiskOpenMode) throws(DiskError) -> any DiskFile {

@@ -44,7 +44,7 @@ public final class MetricHistogram: Sendable {
 
     /// `bounds` are sorted; those that are no finite numbers are left out.
     public init(bounds: [Double] = secondsBounds) {
-        self.bounds = bounds.filter(\.isFinite).sorted()
+        self.bounds = bounds.filter(\.isFinite).ordered()
         counts = Counts(self.bounds.count + 1)
     }
 

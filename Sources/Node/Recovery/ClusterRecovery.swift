@@ -131,7 +131,7 @@ public final class ClusterRecovery {
             try DurableLog.read(directory: dataDirectory.logPath, disk: disk)
         }
         var found: [AppliedLog] = []
-        for group in identity.groups.sorted() {
+        for group in identity.groups.ordered() {
             let (snapshot, stored) = try onStorage { () throws(StorageError) in
                 (
                     try SnapshotFile.newest(of: group, in: dataDirectory.snapshotsPath, disk: disk),

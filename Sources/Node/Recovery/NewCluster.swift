@@ -23,12 +23,12 @@ struct NewCluster {
     static func successor(
         of old: MembershipState, address: HostPort, _ random: inout SeededRandom
     ) -> (NodeIdentity, MembershipState)? {
-        let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).sorted()
+        let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).ordered()
         let id = NodeID(max(old.highestNodeID, spent.last ?? .none).rawValue + 1)
         guard id <= MembershipMachine.highestAssignableID else { return nil }
         let identity = NodeIdentity(
             clusterID: makeClusterID(&random), nodeID: id, incarnation: 0, advertisedAddress: address.description,
-            groups: old.groupIDs.sorted())
+            groups: old.groupIDs.ordered())
         let membership = MembershipState(
             clusterID: identity.clusterID, highestNodeID: id,
             members: [MembershipRecord(nodeID: id, address: address.description)], groupIDs: old.groupIDs,

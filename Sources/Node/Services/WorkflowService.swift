@@ -139,7 +139,7 @@ struct WorkflowService: WorkflowServiceHandler {
             if isAsked, request.status.map({ $0 == summary.status }) ?? true { found.append(summary) }
             return true
         }
-        runs = (runs + found).sorted { $0.runID.index > $1.runID.index }
+        runs = (runs + found).ordered { $0.runID.index > $1.runID.index }
         // What is behind the place where one of the two lists ended comes with the next page.
         if let next { runs.removeAll { $0.runID.index < next.index } }
         if runs.count > limit {

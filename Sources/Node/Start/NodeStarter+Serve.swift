@@ -75,7 +75,7 @@ extension NodeStarter {
         _ identity: NodeIdentity, _ membership: MembershipMachine, _ recoveries: [GroupID: GroupRecovery]
     ) throws(NodeError) -> [RaftGroup] {
         var groups: [RaftGroup] = []
-        for id in identity.groups.sorted() {
+        for id in identity.groups.ordered() {
             let group = try RaftGroup(
                 id: id, node: identity.nodeID, incarnation: identity.incarnation,
                 recovered: recoveries[id] ?? GroupRecovery(), machine: makeMachine(of: id, membership),

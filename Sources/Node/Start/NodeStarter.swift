@@ -71,7 +71,7 @@ final class NodeStarter {
     }
 
     func closeStores() {
-        for (_, store) in openedStores.sorted(by: { $0.key < $1.key }) { store.close() }
+        for (_, store) in openedStores.ordered(by: { $0.key < $1.key }) { store.close() }
         openedStores = [:]
     }
 

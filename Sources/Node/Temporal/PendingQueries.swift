@@ -102,7 +102,7 @@ final class PendingQueries {
     /// Asks another worker what one has not answered.
     func tick() {
         let now = node.environment.clock.now
-        for (number, query) in queries.sorted(by: { $0.key < $1.key })
+        for (number, query) in queries.ordered(by: { $0.key < $1.key })
         where query.askedAt > 0 && now > query.askedAt + Self.patience {
             query.askedAt = 0
             dispatch(number)
@@ -110,7 +110,7 @@ final class PendingQueries {
     }
 
     func release() {
-        let all = queries.sorted { $0.key < $1.key }
+        let all = queries.ordered { $0.key < $1.key }
         queries = [:]
         byRun = [:]
         for (_, query) in all { query.call.fail(.unavailable, "another node leads: ask again") }

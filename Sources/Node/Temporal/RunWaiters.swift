@@ -43,10 +43,10 @@ struct RunWaiters {
     }
 
     /// After a snapshot: anything may have happened.
-    mutating func recheckAll() { for run in byRun.keys.sorted() { recheck(run) } }
+    mutating func recheckAll() { for run in byRun.keys.ordered() { recheck(run) } }
 
     private mutating func recheck(_ run: LogIndex, _ rejection: Rejection? = nil) {
-        for (key, answer) in (byRun[run] ?? [:]).sorted(by: { $0.key < $1.key }) where answer(rejection) {
+        for (key, answer) in (byRun[run] ?? [:]).ordered(by: { $0.key < $1.key }) where answer(rejection) {
             remove(key, run)
         }
     }

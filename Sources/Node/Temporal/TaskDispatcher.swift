@@ -65,7 +65,7 @@ final class TaskDispatcher {
 
     /// The new leader has the tasks. The workers find it by themselves.
     private func release() {
-        let waiting = queues.sorted { $0.key < $1.key }.flatMap { Array($0.value.pollers) }
+        let waiting = queues.ordered { $0.key < $1.key }.flatMap { Array($0.value.pollers) }
         queues = [:]
         recentTasks = RecentTasks()
         pollerCount = 0
@@ -189,7 +189,7 @@ final class TaskDispatcher {
         followLeader()
         guard isLeading else { return }
         for (key, queue) in queues where queue.isUnused && now > queue.polledAt + .seconds(300) { queues[key] = nil }
-        for (key, queue) in queues.filter({ !$0.value.tasks.isEmpty }).sorted(by: { $0.key < $1.key }) {
+        for (key, queue) in queues.filter({ !$0.value.tasks.isEmpty }).ordered(by: { $0.key < $1.key }) {
             if !queue.pollers.isEmpty {
                 // Tasks that could not be handed out have stayed.
                 match(key)
@@ -244,7 +244,7 @@ final class TaskDispatcher {
         queues[key]?.forgetPollers(before: now - min(now, .seconds(300)))
         let queue = queues[key]
         let wall = node.environment.clock.wallMilliseconds
-        let pollers = (queue?.identities ?? [:]).sorted { $0.key < $1.key }.map { identity, time in
+        let pollers = (queue?.identities ?? [:]).ordered { $0.key < $1.key }.map { identity, time in
             Temporal.PollerInfo(
                 lastAccessTime: Temporal.Timestamp(milliseconds: wall - Int64((now - time) / 1_000_000)),
                 identity: identity, ratePerSecond: 100_000)

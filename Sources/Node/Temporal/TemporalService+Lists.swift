@@ -82,7 +82,7 @@ extension TemporalService {
     ) -> Temporal.CountWorkflowExecutionsResponse {
         var response = Temporal.CountWorkflowExecutionsResponse(count: counted.values.reduce(0, +))
         guard filter.isGroupedByStatus else { return response }
-        response.groups = counted.sorted { $0.key < $1.key }.map { name, count in
+        response.groups = counted.ordered { $0.key < $1.key }.map { name, count in
             let value = Temporal.Payload(
                 metadata: ["encoding": Array("json/plain".utf8), "type": Array("Keyword".utf8)],
                 data: Array("\"\(name)\"".utf8))

@@ -51,6 +51,6 @@ struct WorkerList {
 
     /// In the order of their keys.
     func workers(after key: String, now: Nanoseconds) -> [Worker] {
-        workers.keys.filter { $0 > key }.sorted().compactMap { worker($0, now: now) }
+        workers.keys.filter { $0 > key }.ordered().compactMap { worker($0, now: now) }
     }
 }

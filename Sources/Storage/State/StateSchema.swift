@@ -216,7 +216,7 @@ struct StateRows {
     private func write(searchAttributes: [String: Int32]) throws(StorageError) {
         guard try searchAttributes != self.searchAttributes() else { return }
         try database.run("DELETE FROM search_attributes")
-        for (name, type) in searchAttributes.sorted(by: { $0.key < $1.key }) {
+        for (name, type) in searchAttributes.ordered(by: { $0.key < $1.key }) {
             try database.execute("INSERT INTO search_attributes VALUES (?, ?)", .text(name), .integer(Int64(type)))
         }
     }

@@ -1,4 +1,5 @@
 import Glibc
+import RaftoralBase
 
 /// What answers the calls of one path.
 final class Route {
@@ -46,7 +47,7 @@ final class RouteTable {
     }
 
     /// By their paths.
-    var all: [Route] { slots.compactMap { $0 }.sorted { $0.path < $1.path } }
+    var all: [Route] { slots.compactMap { $0 }.ordered { $0.path < $1.path } }
 
     func find(_ path: UnsafeRawBufferPointer) -> Route? { slots[index(of: path)] }
 

@@ -127,7 +127,7 @@ extension GRPCServer {
     /// The services of which a method is registered, sorted.
     public var serviceNames: [String] {
         let names = routes.all.compactMap { $0.path.split(separator: "/").first.map(String.init) }
-        return Set(names).sorted()
+        return Set(names).ordered()
     }
 }
 

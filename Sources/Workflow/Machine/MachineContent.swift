@@ -80,7 +80,7 @@ extension WorkflowMachine {
 
     /// Which proposals have been applied, by node, in the machine's own form.
     public func originWindows() -> [(node: NodeID, window: [UInt8])] {
-        origins.keys.sorted().map { node in
+        origins.keys.ordered().map { node in
             var writer = ByteWriter()
             origins[node]?.write(to: &writer)
             return (node, writer.bytes)
@@ -100,7 +100,7 @@ extension WorkflowMachine {
 
     /// All variables, by key.
     public func allVariables() -> [(key: String, variable: Variable)] {
-        variables.keys.sorted().compactMap { key in variables[key].map { (key.text, $0) } }
+        variables.keys.ordered().compactMap { key in variables[key].map { (key.text, $0) } }
     }
 
     /// The machine that had this content.

@@ -28,7 +28,7 @@ package struct RunOwners {
     package init() {}
 
     /// In order.
-    package var nodes: [NodeID] { byNode.keys.sorted() }
+    package var nodes: [NodeID] { byNode.keys.ordered() }
 
     package mutating func insert(_ run: LogIndex, of owner: RunOwner) {
         if let place = place(owner) {

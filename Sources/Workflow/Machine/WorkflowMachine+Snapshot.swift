@@ -47,7 +47,7 @@ extension WorkflowMachine {
         var (mine, theirs) = (ByteWriter(), ByteWriter())
         answers.write(to: &mine)
         other.answers.write(to: &theirs)
-        for node in origins.keys.sorted() {
+        for node in origins.keys.ordered() {
             guard let window = other.origins[node] else { return false }
             origins[node]?.write(to: &mine)
             window.write(to: &theirs)

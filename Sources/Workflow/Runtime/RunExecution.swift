@@ -125,14 +125,14 @@ final class RunExecution {
     func stop() {
         guard state != .stopped else { return }
         state = .stopped
-        for retry in retries.keys.sorted() { retries[retry]?.cancel() }
+        for retry in retries.keys.ordered() { retries[retry]?.cancel() }
         retries.removeAll()
         cancelTasks()
     }
 
     private func cancelTasks() {
         task?.cancel()
-        for wait in waits.keys.sorted() { cancel(wait) }
+        for wait in waits.keys.ordered() { cancel(wait) }
     }
 
     // MARK: - Called by the context, in the run's tasks
@@ -262,7 +262,7 @@ final class RunExecution {
             deliveries.remove(next)
             if next.position == Self.cancellation {
                 isCancelled = true
-                for position in openWaits.sorted() { cancel(WaitID(position)) }
+                for position in openWaits.ordered() { cancel(WaitID(position)) }
                 return true
             }
             guard let record = run.record(at: next.position),

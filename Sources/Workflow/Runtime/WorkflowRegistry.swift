@@ -1,4 +1,5 @@
 import FoundationEssentials
+import RaftoralBase
 
 /// One version of one type of workflow.
 struct WorkflowDefinition: Sendable {
@@ -50,7 +51,7 @@ public struct WorkflowRegistry: Sendable {
             errors: TypedErrors(W.Failure.self))
     }
 
-    public var types: [String] { definitions.keys.sorted() }
+    public var types: [String] { definitions.keys.ordered() }
 
     public func contains(_ type: String, version: UInt32) -> Bool {
         definitions[type]?[version] != nil

@@ -113,7 +113,7 @@ public final class WorkflowRuntime {
     /// Registers more workflows; runs that waited for them start.
     public func register(_ change: (inout WorkflowRegistry) -> Void) {
         change(&registry)
-        let waiting = unregistered.sorted()
+        let waiting = unregistered.ordered()
         unregistered.removeAll()
         for run in waiting { reconcile(run) }
         startQueued()
@@ -126,7 +126,7 @@ public final class WorkflowRuntime {
     }
 
     private func dropAll() {
-        for run in executions.keys.sorted() { drop(run) }
+        for run in executions.keys.ordered() { drop(run) }
         queue.removeAll()
         queued.removeAll()
         unregistered.removeAll()

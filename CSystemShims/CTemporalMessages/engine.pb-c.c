@@ -367,6 +367,51 @@ void   raftoral__engine__reset_execution__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__forgotten_run__init
+                     (Raftoral__Engine__ForgottenRun         *message)
+{
+  static const Raftoral__Engine__ForgottenRun init_value = RAFTORAL__ENGINE__FORGOTTEN_RUN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__forgotten_run__get_packed_size
+                     (const Raftoral__Engine__ForgottenRun *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__forgotten_run__pack
+                     (const Raftoral__Engine__ForgottenRun *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__forgotten_run__pack_to_buffer
+                     (const Raftoral__Engine__ForgottenRun *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ForgottenRun *
+       raftoral__engine__forgotten_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ForgottenRun *)
+     protobuf_c_message_unpack (&raftoral__engine__forgotten_run__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__forgotten_run__free_unpacked
+                     (Raftoral__Engine__ForgottenRun *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__pause_activity__init
                      (Raftoral__Engine__PauseActivity         *message)
 {
@@ -2605,7 +2650,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__update_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[3] =
 {
   {
     "run_id",
@@ -2631,15 +2676,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "forgotten",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ResetExecution, n_forgotten),
+    offsetof(Raftoral__Engine__ResetExecution, forgotten),
+    &raftoral__engine__forgotten_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
+  2,   /* field[2] = forgotten */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
 };
 static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -2649,11 +2707,75 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  2,
+  3,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
   1,  raftoral__engine__reset_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__forgotten_run__field_descriptors[3] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgottenRun, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgottenRun, state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ForgottenRun, history),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__forgotten_run__field_indices_by_name[] = {
+  2,   /* field[2] = history */
+  0,   /* field[0] = run */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange raftoral__engine__forgotten_run__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ForgottenRun",
+  "ForgottenRun",
+  "Raftoral__Engine__ForgottenRun",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ForgottenRun),
+  3,
+  raftoral__engine__forgotten_run__field_descriptors,
+  raftoral__engine__forgotten_run__field_indices_by_name,
+  1,  raftoral__engine__forgotten_run__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__forgotten_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__pause_activity__field_descriptors[1] =
@@ -4541,7 +4663,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[8] =
 {
   {
     "initiated_event_id",
@@ -4550,18 +4672,6 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     PROTOBUF_C_TYPE_INT64,
     0,   /* quantifier_offset */
     offsetof(Raftoral__Engine__OutgoingMessage, initiated_event_id),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "completed_event_id",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__OutgoingMessage, completed_event_id),
     NULL,
     NULL,
     0,             /* flags */
@@ -4653,20 +4763,20 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
   },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
-  5,   /* field[5] = cancel */
-  6,   /* field[6] = child_end */
-  1,   /* field[1] = completed_event_id */
-  8,   /* field[8] = function */
+  4,   /* field[4] = cancel */
+  5,   /* field[5] = child_end */
+  7,   /* field[7] = function */
   0,   /* field[0] = initiated_event_id */
-  7,   /* field[7] = parent_closed */
-  4,   /* field[4] = signal */
-  3,   /* field[3] = start_child */
-  2,   /* field[2] = user_metadata */
+  6,   /* field[6] = parent_closed */
+  3,   /* field[3] = signal */
+  2,   /* field[2] = start_child */
+  1,   /* field[1] = user_metadata */
 };
-static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 3, 1 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -4676,10 +4786,10 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  9,
+  8,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
-  1,  raftoral__engine__outgoing_message__number_ranges,
+  2,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4785,7 +4895,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor =
   (ProtobufCMessageInit) raftoral__engine__parent_closed__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[6] =
 {
   {
     "update_id",
@@ -4847,9 +4957,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "admitted_event_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowUpdate, admitted_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__workflow_update__field_indices_by_name[] = {
   3,   /* field[3] = accepted_event_id */
+  5,   /* field[5] = admitted_event_id */
   1,   /* field[1] = admitted_index */
   4,   /* field[4] = completed_event_id */
   2,   /* field[2] = request */
@@ -4858,7 +4981,7 @@ static const unsigned raftoral__engine__workflow_update__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
 {
@@ -4868,7 +4991,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   "Raftoral__Engine__WorkflowUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__WorkflowUpdate),
-  5,
+  6,
   raftoral__engine__workflow_update__field_descriptors,
   raftoral__engine__workflow_update__field_indices_by_name,
   1,  raftoral__engine__workflow_update__number_ranges,

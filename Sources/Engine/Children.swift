@@ -56,7 +56,7 @@ extension Execution {
                 workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
         state.outbox.append(
             OutgoingMessage(
-                initiatedEventID: initiatedID, completedEventID: completedID, userMetadata: metadata,
+                initiatedEventID: initiatedID, userMetadata: metadata,
                 content: .startChild(child)))
     }
 

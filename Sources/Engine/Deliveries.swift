@@ -64,8 +64,8 @@ extension ExecutionMachine {
                 .startChildWorkflowExecutionFailedEventAttributes(
                     Temporal.StartChildWorkflowExecutionFailedEventAttributes(
                         namespace: Execution.namespace, workflowID: child.workflowID, workflowType: child.workflowType,
-                        cause: cause, control: child.control, initiatedEventID: message.initiatedEventID,
-                        workflowTaskCompletedEventID: message.completedEventID)), to: parent, &change)
+                        cause: cause, control: child.control, initiatedEventID: message.initiatedEventID)), to: parent,
+                &change)
         }
         guard isKnown(child.namespace) else { return refuse(.namespaceNotFound) }
         // After a reset nobody says any more which function it is.

@@ -75,6 +75,19 @@ extension Temporal.HistoryEvent.Attributes {
         }
     }
 
+    /// Of the event that says what became of a message to another run: the id of the event that sent it.
+    var answeredMessage: Int64? {
+        switch self {
+        case .childWorkflowExecutionStartedEventAttributes(let answer): answer.initiatedEventID
+        case .startChildWorkflowExecutionFailedEventAttributes(let answer): answer.initiatedEventID
+        case .externalWorkflowExecutionSignaledEventAttributes(let answer): answer.initiatedEventID
+        case .signalExternalWorkflowExecutionFailedEventAttributes(let answer): answer.initiatedEventID
+        case .externalWorkflowExecutionCancelRequestedEventAttributes(let answer): answer.initiatedEventID
+        case .requestCancelExternalWorkflowExecutionFailedEventAttributes(let answer): answer.initiatedEventID
+        default: nil
+        }
+    }
+
     var isEnd: Bool { endedActivity != nil || endedChild != nil }
 
     mutating func setStartedEventID(_ id: Int64) {

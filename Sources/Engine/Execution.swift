@@ -103,7 +103,7 @@ public final class Execution {
     }
 
     /// The end of an activity or a child names the event of its start, whose id is known only now.
-    private func appendLinked(
+    func appendLinked(
         _ attributes: Temporal.HistoryEvent.Attributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
         time: Temporal.Timestamp? = nil
     ) {
@@ -123,6 +123,7 @@ public final class Execution {
             let place = place(ofChild: started.initiatedEventID)
         {
             state.children[place].startedEventID = eventID
+            state.children[place].execution.runID = started.workflowExecution?.runID ?? ""
         }
     }
 

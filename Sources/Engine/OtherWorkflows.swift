@@ -43,7 +43,7 @@ extension Execution {
                     control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
             change, userMetadata: metadata)
         state.outbox.append(
-            OutgoingMessage(initiatedEventID: initiatedID, completedEventID: completedID, content: .signal(signal)))
+            OutgoingMessage(initiatedEventID: initiatedID, content: .signal(signal)))
     }
 
     func cancelOther(
@@ -58,7 +58,7 @@ extension Execution {
                     childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
             change, userMetadata: metadata)
         state.outbox.append(
-            OutgoingMessage(initiatedEventID: initiatedID, completedEventID: completedID, content: .cancel(cancel)))
+            OutgoingMessage(initiatedEventID: initiatedID, content: .cancel(cancel)))
     }
 }
 

@@ -7,78 +7,78 @@ extension ExecutionMachine {
         _ reset: ExecutionCommand.Reset, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = reset.request
-        let base = try find(request.workflowExecution)
-        let newest = run(workflowID: base.request.workflowID)
+        let newest = run(workflowID: request.workflowExecution?.workflowID ?? "")
         if let newest, !request.requestID.isEmpty, newest.state.resetRequestID == request.requestID {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
+        let chain = try chain(of: reset)
+        let base = chain[0]
         let finishID = request.workflowTaskFinishEventID
-        guard finishID > 1, finishID <= base.history.count, base.endsWorkflowTask(finishID) else {
+        guard let point = ResetPoint(before: finishID, in: base.history) else {
             throw .invalid("event \(finishID) of run \(base.state.runID) does not end a workflow task")
         }
         try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
-        let restored = base.restored(before: finishID, reset, change)
-        let later = laterEvents(of: base, from: finishID, request)
-        // What the children of the first part do concerns the new run.
-        let kept = Set(restored.children.map(\.initiatedEventID))
-        base.state.children.removeAll { kept.contains($0.initiatedEventID) }
-        base.state.resetRun = change.index
-        if let newest, newest.isRunning {
-            let end = Temporal.TerminateWorkflowExecutionRequest(reason: request.reason, identity: Self.identity)
-            update(newest, &change) { $0.terminate(end, &$1) }
+        var restored = base.restored(before: finishID, reset, change)
+        if runs[base.id.index] != nil {
+            update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
-        update(base, &change) { _, _ in .done }
+        // First, because it puts the signals into the history that have waited for the end of a workflow task.
+        if let newest, newest.isRunning {
+            update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
+        }
         let run = insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
         return update(run, &change) { run, change in
-            run.failResetTask(of: base, request, change)
-            for event in later { run.reapply(event, &change) }
-            run.startMissingChildren()
+            run.failTask(at: point, of: base, request.reason, change)
+            for later in chain {
+                for id in (later === base ? finishID : 1)...later.history.count {
+                    guard let event = later.history.event(id)?.attributes else { continue }
+                    if later === base { run.reapply(answer: event, change) }
+                    run.reapply(input: event, request, change)
+                }
+            }
             for child in run.state.children { report(child, to: run, &change) }
             run.scheduleWorkflowTask(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
         }
     }
 
-    /// The signals, updates and starts of children that have come since, to this run and to those that continued it.
-    private func laterEvents(
-        of base: Execution, from first: Int64, _ request: Temporal.ResetWorkflowExecutionRequest
-    ) -> [Temporal.HistoryEvent.Attributes] {
-        let excluded = request.resetReapplyExcludeTypes
-        let type = request.resetReapplyType
-        let takesUpdates = type != .none && type != .signal && !excluded.contains(.update)
-        let takesSignals = type != .none && !excluded.contains(.signal)
-        var events: [Temporal.HistoryEvent.Attributes] = []
-        var run: Execution? = base
-        var id = first
-        while let current = run {
-            var next = ""
-            while let attributes = current.history.event(id)?.attributes {
-                id += 1
-                switch attributes {
-                case .workflowExecutionSignaledEventAttributes where takesSignals: events.append(attributes)
-                case .workflowExecutionUpdateAcceptedEventAttributes where takesUpdates: events.append(attributes)
-                case .workflowExecutionUpdateAdmittedEventAttributes where takesUpdates: events.append(attributes)
-                case .childWorkflowExecutionStartedEventAttributes(let started)
-                where current === base && started.initiatedEventID < first: events.append(attributes)
-                case .workflowExecutionContinuedAsNewEventAttributes(let end): next = end.newExecutionRunID
-                default: continue
-                }
+    /// The run to reset, followed by those that continued it as new.
+    private func chain(of reset: ExecutionCommand.Reset) throws(ExecutionRejection) -> [Execution] {
+        var forgotten = reset.forgotten.compactMap { run in
+            try? Execution(
+                StoredExecution(
+                    index: run.run, state: ExecutionState(decoding: run.state), firstEventID: 1, events: run.history),
+                group: group)
+        }[...]
+        let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
+        var chain: [Execution] = []
+        var next: String? = wanted.runID
+        while let runID = next {
+            // Runs are forgotten in the order of their ends, so the forgotten ones come first.
+            guard let run = run(workflowID: wanted.workflowID, runID: runID) ?? forgotten.popFirst() else {
+                throw .outdated
             }
-            run = next.isEmpty ? nil : self.run(workflowID: base.request.workflowID, runID: next)
-            id = 1
+            chain.append(run)
+            next = run.continuedRunID
         }
-        return events
+        return chain
     }
 
-    /// A child that has ended meanwhile has told a run that is over.
+    /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
     private func report(_ child: PendingChild, to run: Execution, _ change: inout Change) {
         guard !child.execution.runID.isEmpty else { return }
         var current = self.run(workflowID: child.execution.workflowID)
         if current?.state.firstRunID != child.execution.runID {
             current = self.run(workflowID: child.execution.workflowID, runID: child.execution.runID)
         }
-        if current?.isRunning == true { return }
+        if let current, current.isRunning {
+            update(current, &change) { child, _ in
+                child.state.parent?.run = run.id.index
+                return .done
+            }
+            return
+        }
         let last = current.flatMap { $0.history.event($0.history.count)?.attributes }
         let end = last.flatMap { current?.childEnd($0, child.initiatedEventID) }
         let lost = Temporal.ChildWorkflowExecutionTerminatedEventAttributes(
@@ -89,148 +89,101 @@ extension ExecutionMachine {
 }
 
 extension Execution {
-    /// Or begins one, which fails then.
-    fileprivate func endsWorkflowTask(_ eventID: Int64) -> Bool {
-        switch history.event(eventID)?.attributes {
-        case .workflowTaskStartedEventAttributes, .workflowTaskCompletedEventAttributes,
-            .workflowTaskFailedEventAttributes, .workflowTaskTimedOutEventAttributes:
-            true
-        default: false
-        }
+    /// Of the run that has continued this one as new.
+    public var continuedRunID: String? {
+        guard case .workflowExecutionContinuedAsNewEventAttributes(let end)? = history.event(history.count)?.attributes
+        else { return nil }
+        return end.newExecutionRunID
     }
 
-    /// What the run was when the workflow task was out that ended with event `finishID`.
+    /// What the run was just before event `finishID`. Its timeouts begin again.
     fileprivate func restored(
         before finishID: Int64, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
     ) -> ExecutionState {
+        let timeout = request.workflowExecutionTimeout.milliseconds
         var restored = ExecutionState(
             runID: reset.runID, request: request, status: .running, startedMilliseconds: change.now, nextAttempt: 1,
             firstTaskMilliseconds: change.now, firstRunID: state.firstRunID,
-            chainExpiresMilliseconds: state.chainExpiresMilliseconds, attempt: state.attempt, parent: state.parent,
+            chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + timeout, attempt: state.attempt,
+            parent: state.parent,
             root: state.root, lastCompletionResult: state.lastCompletionResult,
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
         for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
         return restored
     }
 
-    /// Those that the other run had not begun yet.
-    fileprivate func startMissingChildren() {
-        for child in state.children where child.execution.runID.isEmpty {
-            let event = history.event(child.initiatedEventID)
-            guard case .startChildWorkflowExecutionInitiatedEventAttributes(let asked)? = event?.attributes else {
+    /// The children and the undelivered messages from before the reset point belong to the new run.
+    fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) -> ExecutionResult {
+        let children = Set(restored.children.map(\.initiatedEventID))
+        state.children.removeAll { children.contains($0.initiatedEventID) }
+        for (place, message) in restored.outbox.enumerated() {
+            guard let own = state.outbox.firstIndex(where: { $0.initiatedEventID == message.initiatedEventID }) else {
                 continue
             }
-            let command = Temporal.StartChildWorkflowExecutionCommandAttributes(
-                workflowID: asked.workflowID, workflowType: asked.workflowType, taskQueue: asked.taskQueue,
-                input: asked.input, workflowExecutionTimeout: asked.workflowExecutionTimeout,
-                workflowRunTimeout: asked.workflowRunTimeout, workflowTaskTimeout: asked.workflowTaskTimeout,
-                parentClosePolicy: asked.parentClosePolicy, control: asked.control,
-                workflowIDReusePolicy: asked.workflowIDReusePolicy, retryPolicy: asked.retryPolicy,
-                cronSchedule: asked.cronSchedule, header: asked.header, memo: asked.memo,
-                searchAttributes: asked.searchAttributes, priority: asked.priority)
-            state.outbox.append(
-                OutgoingMessage(
-                    initiatedEventID: child.initiatedEventID, completedEventID: asked.workflowTaskCompletedEventID,
-                    userMetadata: event?.userMetadata ?? [], content: .startChild(command)))
+            restored.outbox[place] = state.outbox.remove(at: own)
         }
+        state.resetRun = change.index
+        return .done
     }
 
-    fileprivate func failResetTask(
-        of base: Execution, _ request: Temporal.ResetWorkflowExecutionRequest, _ change: borrowing Change
-    ) {
-        if case .workflowTaskScheduledEventAttributes? = history.event(history.count)?.attributes {
-            append(
+    /// A parent continues to wait when the new run takes the place of its child.
+    fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
+    {
+        let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
+        if state.firstRunID == base.state.firstRunID {
+            state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
+        }
+        return result
+    }
+
+    fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {
+        var failed = Temporal.WorkflowTaskFailedEventAttributes(
+            scheduledEventID: point.scheduledEventID, startedEventID: point.startedEventID ?? 0, cause: .resetWorkflow,
+            failure: Temporal.Failure(message: reason).encoded(), identity: ExecutionMachine.identity,
+            baseRunID: base.state.runID,
+            newRunID: state.runID)
+        if point.startedEventID == nil {
+            failed.startedEventID = append(
                 .workflowTaskStartedEventAttributes(
-                    Temporal.WorkflowTaskStartedEventAttributes(
-                        scheduledEventID: history.count, identity: ExecutionMachine.identity)), change)
+                    .init(scheduledEventID: point.scheduledEventID, identity: ExecutionMachine.identity)), change)
         }
-        let failure = Temporal.Failure(message: request.reason, source: "Server")
-        append(
-            .workflowTaskFailedEventAttributes(
-                Temporal.WorkflowTaskFailedEventAttributes(
-                    scheduledEventID: history.count - 1, startedEventID: history.count, cause: .resetWorkflow,
-                    failure: failure.encoded(), identity: ExecutionMachine.identity, baseRunID: base.state.runID,
-                    newRunID: state.runID)), change)
+        append(.workflowTaskFailedEventAttributes(failed), change)
     }
 
-    /// An update is checked and carried out again.
-    fileprivate func reapply(_ event: Temporal.HistoryEvent.Attributes, _ change: inout Change) {
-        var bytes: [UInt8]
-        switch event {
-        case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
-        case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
-        case .childWorkflowExecutionStartedEventAttributes(let started):
-            guard let place = place(ofChild: started.initiatedEventID), let child = started.workflowExecution else {
-                return
-            }
-            state.children[place].execution = child
-            return record([event], &change)
-        default:
-            append(event, change)
+    /// What became of a message or a child from before the reset point. So the message is not sent again.
+    fileprivate func reapply(answer: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+        if let id = answer.answeredMessage, let place = state.outbox.firstIndex(where: { $0.initiatedEventID == id }) {
+            state.outbox.remove(at: place)
+        } else if answer.endedChild.flatMap(place(ofChild:)) == nil {
             return
         }
-        guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
-            !state.updates.contains(where: { $0.updateID == updateID })
-        else { return }
-        append(
-            .workflowExecutionUpdateAdmittedEventAttributes(
-                Temporal.WorkflowExecutionUpdateAdmittedEventAttributes(request: bytes, origin: .reapply)), change)
-        state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
+        var activities: [Int64: Int64] = [:]
+        appendLinked(answer, &activities, change)
     }
-}
 
-extension ExecutionState {
-    /// What an event of the past means for what is open.
-    fileprivate mutating func replay(_ event: Temporal.HistoryEvent, now: Int64) {
-        let id = event.eventID
-        guard let attributes = event.attributes else { return }
-        if let ended = attributes.endedActivity { activities.removeAll { $0.scheduledEventID == ended } }
-        if let ended = attributes.endedChild { children.removeAll { $0.initiatedEventID == ended } }
-        switch attributes {
-        case .workflowExecutionStartedEventAttributes(let start):
-            request.memo = try? Temporal.Memo(decoding: start.memo)
-            request.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
-        case .workflowTaskCompletedEventAttributes(let end): previousStartedEventID = end.startedEventID
-        case .activityTaskScheduledEventAttributes(let scheduled):
-            activities.append(
-                PendingActivity(
-                    scheduledEventID: id, attributes: scheduled.command, attempt: 1, scheduledMilliseconds: now,
-                    attemptMilliseconds: now))
-        case .activityTaskCancelRequestedEventAttributes(let cancel):
-            for place in activities.indices where activities[place].scheduledEventID == cancel.scheduledEventID {
-                activities[place].cancelRequestedEventID = id
-            }
-        case .timerStartedEventAttributes(let timer):
-            let milliseconds = event.eventTime.map(\.milliseconds) ?? now
-            timers.append(
-                PendingTimer(
-                    timerID: timer.timerID, startedEventID: id,
-                    fireMilliseconds: milliseconds + timer.startToFireTimeout.milliseconds))
-        case .timerFiredEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
-        case .timerCanceledEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
-        case .workflowExecutionSignaledEventAttributes(let signal):
-            if !signal.requestID.isEmpty { signalRequestIDs.append(signal.requestID) }
-        case .workflowExecutionCancelRequestedEventAttributes: isCancelRequested = true
-        case .upsertWorkflowSearchAttributesEventAttributes(let upsert):
-            merge(upsert.searchAttributes?.indexedFields ?? [:])
-        case .workflowPropertiesModifiedEventAttributes(let modified): merge(memo: modified.upsertedMemo?.fields ?? [:])
-        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
-            children.append(
-                PendingChild(
-                    initiatedEventID: id, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
-                    workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
-        case .childWorkflowExecutionStartedEventAttributes(let started):
-            for place in children.indices where children[place].initiatedEventID == started.initiatedEventID {
-                children[place].startedEventID = id
-                if let execution = started.workflowExecution { children[place].execution = execution }
-            }
-        case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
-            updates.append(WorkflowUpdate(updateID: accepted.protocolInstanceID, acceptedEventID: id))
-        case .workflowExecutionUpdateCompletedEventAttributes(let end):
-            for place in updates.indices where updates[place].acceptedEventID == end.acceptedEventID {
-                updates[place].completedEventID = id
-            }
+    /// A signal, or an update, which is validated and carried out again.
+    fileprivate func reapply(
+        input: Temporal.HistoryEvent.Attributes, _ reset: Temporal.ResetWorkflowExecutionRequest,
+        _ change: borrowing Change
+    ) {
+        guard reset.resetReapplyType != .none else { return }
+        let bytes: [UInt8]
+        switch input {
+        case .workflowExecutionSignaledEventAttributes(let signal)
+        where !reset.resetReapplyExcludeTypes.contains(.signal):
+            if !signal.requestID.isEmpty { state.signalRequestIDs.append(signal.requestID) }
+            append(input, change)
+            return
+        case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
+        case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
         default: return
         }
+        guard reset.resetReapplyType != .signal, !reset.resetReapplyExcludeTypes.contains(.update),
+            let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
+            !state.updates.contains(where: { $0.updateID == updateID })
+        else { return }
+        let eventID = append(
+            .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
+        state.updates.append(WorkflowUpdate(updateID: updateID, request: request, admittedEventID: eventID))
     }
 }

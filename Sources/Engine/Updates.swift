@@ -45,7 +45,7 @@ extension Execution {
     }
 
     func updateMessages(for task: PendingWorkflowTask) -> [Temporal.Message] {
-        updates(through: task.startedIndex).map { update in
+        updates(through: task.startedIndex).filter { $0.admittedEventID == 0 }.map { update in
             Temporal.Message(
                 id: update.updateID + "/request", protocolInstanceID: update.updateID,
                 body: Temporal.AnyValue(
@@ -95,12 +95,13 @@ extension Execution {
         guard isRunning || answer.isRejection else { return }
         switch answer {
         case .acceptance(let acceptance):
-            let asked = state.updates[place].request?.encoded() ?? []
+            // After a reset the history has the request already.
+            let asked = state.updates[place].admittedEventID > 0 ? nil : state.updates[place].request
             let accepted = Temporal.WorkflowExecutionUpdateAcceptedEventAttributes(
                 protocolInstanceID: message.protocolInstanceID,
                 acceptedRequestMessageID: acceptance.acceptedRequestMessageID,
                 acceptedRequestSequencingEventID: acceptance.acceptedRequestSequencingEventID,
-                acceptedRequest: acceptance.acceptedRequest.isEmpty ? asked : acceptance.acceptedRequest)
+                acceptedRequest: asked?.encoded() ?? [])
             state.updates[place].acceptedEventID = append(
                 .workflowExecutionUpdateAcceptedEventAttributes(accepted), change)
             state.updates[place].request = nil

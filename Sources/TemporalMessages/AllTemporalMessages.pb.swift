@@ -213,6 +213,7 @@ package enum AllTemporalMessages {
         TaskToken.self,
         TaskOffer.self,
         FormerRun.self,
+        ForgottenRun.self,
         ChildFunction.self,
         ActivityTarget.self,
         HistoryPosition.self,

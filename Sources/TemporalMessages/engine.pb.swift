@@ -426,10 +426,13 @@ extension ExecutionCommand {
         /// Drawn by the node that was asked.
         public var runID: String
         public var request: Temporal.ResetWorkflowExecutionRequest
+        /// Of the run and those that continued it, the ones that the machine has forgotten.
+        public var forgotten: [ForgottenRun]
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest) {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = []) {
             self.runID = runID
             self.request = request
+            self.forgotten = forgotten
         }
     }
 }
@@ -441,12 +444,56 @@ extension ExecutionCommand.Reset: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.ResetExecution.run_id"),
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.request = writer.present(self.request)
+        raw.pointee.n_forgotten = self.forgotten.count
+        raw.pointee.forgotten = writer.list(self.forgotten) { element in writer.present(element) }
+    }
+}
+
+/// An ended run as the state store of the proposer has it.
+public struct ForgottenRun: ComparedByEncoding {
+    public var run: LogIndex
+    /// ExecutionState.
+    public var state: [UInt8]
+    public var history: [UInt8]
+
+    public init(run: LogIndex = 0, state: [UInt8] = [], history: [UInt8] = []) {
+        self.run = run
+        self.state = state
+        self.history = history
+    }
+}
+
+extension ForgottenRun: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ForgottenRun
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__forgotten_run__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ForgottenRun" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__forgotten_run__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ForgottenRun.run"),
+            state: FieldReader.bytes(raw.pointee.state),
+            history: FieldReader.bytes(raw.pointee.history))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run = self.run.rawValue
+        raw.pointee.state = writer.bytes(self.state)
+        raw.pointee.history = writer.bytes(self.history)
     }
 }
 
@@ -1419,16 +1466,13 @@ extension PendingChild: ProtobufMessage {
 /// What a run has to tell another one. Delivered by the entry that brought it as far as there is room, and by later ones else.
 public struct OutgoingMessage: ComparedByEncoding {
     public var initiatedEventID: Int64
-    /// Of the workflow task that asked for it.
-    public var completedEventID: Int64
     public var userMetadata: [UInt8]
     public var content: Content?
     /// Of the child.
     public var function: FunctionState?
 
-    public init(initiatedEventID: Int64 = 0, completedEventID: Int64 = 0, userMetadata: [UInt8] = [], content: Content? = nil, function: FunctionState? = nil) {
+    public init(initiatedEventID: Int64 = 0, userMetadata: [UInt8] = [], content: Content? = nil, function: FunctionState? = nil) {
         self.initiatedEventID = initiatedEventID
-        self.completedEventID = completedEventID
         self.userMetadata = userMetadata
         self.content = content
         self.function = function
@@ -1461,7 +1505,6 @@ extension OutgoingMessage: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             initiatedEventID: raw.pointee.initiated_event_id,
-            completedEventID: raw.pointee.completed_event_id,
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
             content: try Content.load(raw),
             function: try FieldReader.message(raw.pointee.function))
@@ -1469,7 +1512,6 @@ extension OutgoingMessage: ProtobufMessage {
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.completed_event_id = self.completedEventID
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
         self.content?.store(in: raw, writer)
         raw.pointee.function = writer.message(self.function)
@@ -1589,13 +1631,16 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var request: Temporal.Request?
     public var acceptedEventID: Int64
     public var completedEventID: Int64
+    /// After a reset: workers find the update in the history, and get no message.
+    public var admittedEventID: Int64
 
-    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0) {
+    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0) {
         self.updateID = updateID
         self.admittedIndex = admittedIndex
         self.request = request
         self.acceptedEventID = acceptedEventID
         self.completedEventID = completedEventID
+        self.admittedEventID = admittedEventID
     }
 }
 
@@ -1618,7 +1663,8 @@ extension WorkflowUpdate: ProtobufMessage {
             admittedIndex: try FieldReader.identifier(raw.pointee.admitted_index, "raftoral.engine.WorkflowUpdate.admitted_index"),
             request: try FieldReader.message(raw.pointee.request),
             acceptedEventID: raw.pointee.accepted_event_id,
-            completedEventID: raw.pointee.completed_event_id)
+            completedEventID: raw.pointee.completed_event_id,
+            admittedEventID: raw.pointee.admitted_event_id)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1627,6 +1673,7 @@ extension WorkflowUpdate: ProtobufMessage {
         raw.pointee.request = writer.message(self.request)
         raw.pointee.accepted_event_id = self.acceptedEventID
         raw.pointee.completed_event_id = self.completedEventID
+        raw.pointee.admitted_event_id = self.admittedEventID
     }
 }
 

@@ -176,5 +176,17 @@ extension Temporal.Command.Attributes {
         .startTimerCommandAttributes(.init(timerID: id, startToFireTimeout: .init(milliseconds: milliseconds)))
     }
 
+    static func startChild(_ id: String, reuse: Temporal.WorkflowIdReusePolicy = .unspecified) -> Self {
+        .startChildWorkflowExecutionCommandAttributes(
+            .init(workflowID: id, workflowType: .init(name: "t"), workflowIDReusePolicy: reuse))
+    }
+
+    static func signal(to id: String, runID: String = "") -> Self {
+        .signalExternalWorkflowExecutionCommandAttributes(
+            .init(execution: .init(workflowID: id, runID: runID), signalName: "s"))
+    }
+
+    static var continued: Self { .continueAsNewWorkflowExecutionCommandAttributes(.init()) }
+
     static var done: Self { .completeWorkflowExecutionCommandAttributes(.init()) }
 }

@@ -4,7 +4,6 @@ import XCTest
 
 @testable import RaftoralEngine
 
-/// Resets, and what operators do to activities.
 final class ResetTests: XCTestCase {
     private let bench = Bench()
 
@@ -110,62 +109,70 @@ final class ResetTests: XCTestCase {
         XCTAssertTrue(bench.run.isRunning)
     }
 
-    // MARK: - Activities
-
-    private func pause() { bench.apply(.pauseActivity(.init(request: .init(workflowID: "w", activityID: "a")))) }
-
-    func test_aPausedActivityWaits() {
-        bench.start()
-        bench.complete(bench.take(), .activity("a"))
-        let token = bench.takeActivity()
-        pause()
-        let heartbeat = ExecutionCommand.Heartbeat(target: ActivityTarget(token: token))
-        XCTAssertEqual(bench.apply(.heartbeat(heartbeat)), .heartbeat(isCancelRequested: false, isPaused: true))
-        bench.end(token, .failed, failure: .init(message: "no"))
-        bench.pass(100_000)
-        XCTAssertFalse(bench.run.state.activities[0].isQueued)
-        XCTAssertNil(bench.machine.nextDeadlineMilliseconds)
-        bench.apply(.unpauseActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 2)
-        bench.end(bench.takeActivity())
-        XCTAssertEqual(bench.run.state.activities, [])
+    func test_theFailedTaskNamesItsOwnEventsWhenASignalLiesBetweenThem() {
+        for (point, started): (Int64, Int64) in [(5, 4), (3, 3)] {
+            bench.start(requestID: "\(point)")
+            bench.signal("between")
+            bench.complete(bench.take())
+            reset(to: point, requestID: "\(point)")
+            guard case .workflowTaskFailedEventAttributes(let failed)? = bench.event(started + 1) else {
+                return XCTFail("\(bench.events)")
+            }
+            XCTAssertEqual([failed.scheduledEventID, failed.startedEventID], [2, started])
+            bench.terminate()
+        }
     }
 
-    func test_anActivityThatBeginsAnew() {
+    func test_aBufferedSignalIsReappliedOnce() {
         bench.start()
-        bench.complete(bench.take(), .activity("a"))
-        bench.end(bench.takeActivity(), .failed, failure: .init(message: "no"))
-        bench.pass(1_000)
-        let token = bench.takeActivity()
-        bench.apply(.resetActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
-        bench.end(token, .failed, failure: .init(message: "no"))
-        bench.pass(0)
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 1)
-        XCTAssertTrue(bench.run.state.activities[0].isQueued)
+        bench.complete(bench.take(), force: true)
+        _ = bench.take()
+        bench.signal("buffered", requestID: "s")
+        reset(to: 4)
+        XCTAssertEqual(bench.events.suffix(2), ["workflowExecutionSignaled", "workflowTaskScheduled"])
+        bench.signal("buffered", requestID: "s")
+        XCTAssertEqual(bench.events.last, "workflowTaskScheduled")
     }
 
-    func test_optionsOfAnActivity() {
+    func test_theParentOfAResetChildGetsTheResultOfTheNewRun() {
+        bench.start("parent")
+        bench.complete(bench.take("parent"), .startChild("w"))
+        bench.complete(bench.take())
+        reset(to: 4)
+        bench.complete(bench.take(), .done)
+        XCTAssertEqual(
+            bench.events("parent").filter { $0.hasPrefix("child") },
+            ["childWorkflowExecutionStarted", "childWorkflowExecutionCompleted"])
+    }
+
+    func test_aSignalThatWasOnItsWayIsAnsweredAndNotSentAgain() {
+        bench.start("other")
         bench.start()
-        bench.complete(bench.take(), .activity("a"))
-        func change(_ paths: [String], restore: Bool = false) -> ExecutionResult {
-            let options = Temporal.ActivityOptions(
-                taskQueue: .init(name: "other"), startToCloseTimeout: .init(milliseconds: 5_000),
-                retryPolicy: .init(maximumAttempts: 3))
-            return bench.apply(
-                .activityOptions(
-                    .init(
-                        request: .init(
-                            workflowID: "w", activityID: "a", activityOptions: options,
-                            updateMask: .init(paths: paths), restoreOriginal: restore))))
-        }
-        guard case .options(let changed) = change(["start_to_close_timeout", "retry_policy.maximum_attempts"]) else {
-            return XCTFail("not changed")
-        }
-        XCTAssertEqual(changed.startToCloseTimeout.milliseconds, 5_000)
-        XCTAssertEqual(changed.retryPolicy?.maximumAttempts, 3)
-        XCTAssertEqual(changed.taskQueue?.name, "q")
-        guard case .options(let original) = change([], restore: true) else { return XCTFail("not restored") }
-        XCTAssertEqual(original.startToCloseTimeout.milliseconds, 10_000)
-        guard case .refused(.invalid) = change(["colour"]) else { return XCTFail("what is a colour?") }
+        bench.complete(bench.take(), .signal(to: "other"), force: true)
+        XCTAssertEqual(bench.events.suffix(2), ["workflowTaskScheduled", "externalWorkflowExecutionSignaled"])
+        reset(to: 7)
+        XCTAssertEqual(bench.events.suffix(2), ["externalWorkflowExecutionSignaled", "workflowTaskScheduled"])
+        XCTAssertEqual(bench.events("other").count { $0 == "workflowExecutionSignaled" }, 1)
+    }
+
+    func test_theResultOfAChildSurvivesTheReuseOfItsID() {
+        bench.start()
+        bench.complete(bench.take(), .startChild("c"))
+        bench.complete(bench.take())
+        bench.now += 1_000
+        bench.complete(bench.take("c"), .continued)
+        bench.complete(bench.take("c"), .done)
+        bench.start("c")
+        reset(to: 9)
+        XCTAssertEqual(bench.events.suffix(2), ["childWorkflowExecutionCompleted", "workflowTaskScheduled"])
+    }
+
+    func test_theExecutionTimeoutBeginsAgain() {
+        bench.request.workflowExecutionTimeout = .init(milliseconds: 5_000)
+        bench.start()
+        bench.complete(bench.take())
+        bench.pass(5_000)
+        reset(to: 4)
+        XCTAssertEqual(bench.machine.nextDeadlineMilliseconds, bench.now + 5_000)
     }
 }

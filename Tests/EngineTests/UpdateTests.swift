@@ -163,4 +163,22 @@ final class UpdateTests: XCTestCase {
         XCTAssertEqual(start("b", "3"), .started(1, runID: "r-1", isNew: false), "it is there, whatever the policy")
         guard case .refused(.alreadyStarted) = start("c", "3") else { return XCTFail("started twice") }
     }
+
+    func test_aReappliedUpdateReachesTheWorkerOnceByTheHistory() {
+        update("u")
+        bench.complete(bench.take(), messages: [acceptance("u"), response("u")])
+        // The second reset begins after the event that the first one has added.
+        for point: Int64 in [4, 8] {
+            bench.apply(
+                .reset(
+                    .init(
+                        runID: "\(point)",
+                        request: .init(workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: point))))
+            XCTAssertEqual(bench.events.count { $0 == "workflowExecutionUpdateAdmitted" }, 1)
+            let token = bench.take()
+            XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: false)?.messages, [])
+            bench.complete(token, messages: [acceptance("u"), response("u")])
+            XCTAssertEqual(bench.events.last, "workflowExecutionUpdateCompleted")
+        }
+    }
 }

@@ -30,6 +30,7 @@ typedef struct Raftoral__Engine__AdoptFunctions Raftoral__Engine__AdoptFunctions
 typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
+typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
 typedef struct Raftoral__Engine__PauseActivity Raftoral__Engine__PauseActivity;
 typedef struct Raftoral__Engine__UnpauseActivity Raftoral__Engine__UnpauseActivity;
 typedef struct Raftoral__Engine__ResetActivity Raftoral__Engine__ResetActivity;
@@ -284,10 +285,33 @@ struct  Raftoral__Engine__ResetExecution
    */
   char *run_id;
   Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *request;
+  /*
+   * of the run and those that continued it, the ones that the machine has forgotten
+   */
+  size_t n_forgotten;
+  Raftoral__Engine__ForgottenRun **forgotten;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL }
+
+
+/*
+ * An ended run as the state store of the proposer has it.
+ */
+struct  Raftoral__Engine__ForgottenRun
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  /*
+   * ExecutionState
+   */
+  ProtobufCBinaryData state;
+  ProtobufCBinaryData history;
+};
+#define RAFTORAL__ENGINE__FORGOTTEN_RUN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forgotten_run__descriptor) \
+    , 0, {0,NULL}, {0,NULL} }
 
 
 struct  Raftoral__Engine__PauseActivity
@@ -749,10 +773,6 @@ struct  Raftoral__Engine__OutgoingMessage
 {
   ProtobufCMessage base;
   int64_t initiated_event_id;
-  /*
-   * of the workflow task that asked for it
-   */
-  int64_t completed_event_id;
   ProtobufCBinaryData user_metadata;
   /*
    * of the child
@@ -769,7 +789,7 @@ struct  Raftoral__Engine__OutgoingMessage
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__outgoing_message__descriptor) \
-    , 0, 0, {0,NULL}, NULL, RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__NOT_SET, {0} }
+    , 0, {0,NULL}, NULL, RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__NOT_SET, {0} }
 
 
 struct  Raftoral__Engine__ChildEnd
@@ -814,10 +834,14 @@ struct  Raftoral__Engine__WorkflowUpdate
   Temporal__Api__Update__V1__Request *request;
   int64_t accepted_event_id;
   int64_t completed_event_id;
+  /*
+   * after a reset: workers find the update in the history, and get no message
+   */
+  int64_t admitted_event_id;
 };
 #define RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_update__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingWorkflowTask
@@ -1076,6 +1100,25 @@ Raftoral__Engine__ResetExecution *
                       const uint8_t       *data);
 void   raftoral__engine__reset_execution__free_unpacked
                      (Raftoral__Engine__ResetExecution *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ForgottenRun methods */
+void   raftoral__engine__forgotten_run__init
+                     (Raftoral__Engine__ForgottenRun         *message);
+size_t raftoral__engine__forgotten_run__get_packed_size
+                     (const Raftoral__Engine__ForgottenRun   *message);
+size_t raftoral__engine__forgotten_run__pack
+                     (const Raftoral__Engine__ForgottenRun   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__forgotten_run__pack_to_buffer
+                     (const Raftoral__Engine__ForgottenRun   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ForgottenRun *
+       raftoral__engine__forgotten_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__forgotten_run__free_unpacked
+                     (Raftoral__Engine__ForgottenRun *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PauseActivity methods */
 void   raftoral__engine__pause_activity__init
@@ -1733,6 +1776,9 @@ typedef void (*Raftoral__Engine__UpdateExecution_Closure)
 typedef void (*Raftoral__Engine__ResetExecution_Closure)
                  (const Raftoral__Engine__ResetExecution *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ForgottenRun_Closure)
+                 (const Raftoral__Engine__ForgottenRun *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__PauseActivity_Closure)
                  (const Raftoral__Engine__PauseActivity *message,
                   void *closure_data);
@@ -1850,6 +1896,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_activity__descriptor;

@@ -10,9 +10,14 @@ extension TemporalService {
         guard check(request.namespace, call) else { return }
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
-        execute(.reset(.init(runID: node.makeRunID(), request: request)), for: call) { result in
-            guard case .started(_, let runID, _, _) = result else { return nil }
-            return Temporal.ResetWorkflowExecutionResponse(runID: runID)
+        let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
+        read(for: call) { machine in
+            addForgottenRuns(from: request.workflowExecution, to: reset, machine, call) { reset in
+                execute(.reset(reset), for: call) { result in
+                    guard case .started(_, let runID, _, _) = result else { return nil }
+                    return Temporal.ResetWorkflowExecutionResponse(runID: runID)
+                }
+            }
         }
     }
 

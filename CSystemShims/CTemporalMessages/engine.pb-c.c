@@ -2522,7 +2522,7 @@ const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor =
   (ProtobufCMessageInit) raftoral__engine__adopt_functions__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[6] =
 {
   {
     "known_index",
@@ -2584,6 +2584,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FormerRun, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
   0,   /* field[0] = known_index */
@@ -2591,11 +2603,12 @@ static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
   1,   /* field[1] = run */
   3,   /* field[3] = run_id */
   2,   /* field[2] = status */
+  5,   /* field[5] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__engine__former_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
 {
@@ -2605,7 +2618,7 @@ const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
   "Raftoral__Engine__FormerRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FormerRun),
-  5,
+  6,
   raftoral__engine__former_run__field_descriptors,
   raftoral__engine__former_run__field_indices_by_name,
   1,  raftoral__engine__former_run__number_ranges,
@@ -3761,7 +3774,7 @@ const ProtobufCMessageDescriptor raftoral__engine__heartbeat__descriptor =
   (ProtobufCMessageInit) raftoral__engine__heartbeat__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field_descriptors[2] =
 {
   {
     "run",
@@ -3775,14 +3788,27 @@ static const ProtobufCFieldDescriptor raftoral__engine__advance_execution__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "former",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdvanceExecution, former),
+    &raftoral__engine__former_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__advance_execution__field_indices_by_name[] = {
+  1,   /* field[1] = former */
   0,   /* field[0] = run */
 };
 static const ProtobufCIntRange raftoral__engine__advance_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor =
 {
@@ -3792,7 +3818,7 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_execution__descriptor
   "Raftoral__Engine__AdvanceExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__AdvanceExecution),
-  1,
+  2,
   raftoral__engine__advance_execution__field_descriptors,
   raftoral__engine__advance_execution__field_indices_by_name,
   1,  raftoral__engine__advance_execution__number_ranges,

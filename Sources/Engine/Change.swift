@@ -12,6 +12,8 @@ struct Change {
     /// Types of the search attributes that are registered.
     let attributeTypes: [String: Temporal.IndexedValueType]
     let injectedBugs: EngineInjectedBugs
+    /// What the proposer has found out about the id of a child.
+    var former: FormerRun?
     var effects: [ExecutionEffect] = []
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []

@@ -14,6 +14,11 @@ extension ExecutionMachine {
             guard let sender = runs[index], let message = sender.state.outbox.first else { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, runs[change.index] != nil { continue }
+            if let id = idToLookUp(for: message) {
+                guard let former = change.former, former.workflowID == id, former.knownIndex >= newestForgotten else {
+                    continue
+                }
+            }
             left -= 1
             update(sender, &change) { run, _ in
                 run.state.outbox.removeFirst()
@@ -21,6 +26,14 @@ extension ExecutionMachine {
             }
             deliver(message, from: sender, &change, otherRun)
         }
+    }
+
+    /// The workflow id of a child that waits until an entry says which run the id had last.
+    public func idToLookUp(for message: OutgoingMessage) -> String? {
+        guard case .startChild(let child)? = message.content,
+            needsFormerRun(child.workflowID, child.workflowIDReusePolicy)
+        else { return nil }
+        return child.workflowID
     }
 
     private func deliver(
@@ -84,7 +97,7 @@ extension ExecutionMachine {
             root: parent.root)
         let start = ExecutionCommand.Start(
             runID: parent.makeRunID("child \(message.initiatedEventID)", change), request: request, parent: relation,
-            function: message.function)
+            former: change.former, function: message.function)
         guard case .started(_, let runID, _, _)? = try? apply(start, &change, otherRun) else {
             return refuse(.workflowAlreadyExists)
         }

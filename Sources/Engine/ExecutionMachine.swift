@@ -156,6 +156,7 @@ public final class ExecutionMachine {
             return .done
         case .advance(let advance):
             guard let run = runs[advance.run] else { return .done }
+            change.former = advance.former
             return update(run, &change) { $0.advance(&$1) }
         case .update(let asked):
             let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)

@@ -23,7 +23,7 @@ extension ExecutionMachine {
                     workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID)
             }
         }
-        if last == nil, let result = try meetForgotten(start) { return result }
+        if let result = try meetForgotten(start) { return result }
         if let other = otherRun(request.workflowID) {
             throw .alreadyStarted(workflowID: request.workflowID, runID: "\(other)", startRequestID: "")
         }
@@ -33,15 +33,15 @@ extension ExecutionMachine {
         return try begin(start, &change)
     }
 
-    /// Whether what has become of earlier runs decides about a start like this.
-    public static func dependsOnFormerRuns(_ request: Temporal.StartWorkflowExecutionRequest) -> Bool {
-        request.workflowIDReusePolicy == .rejectDuplicate || request.workflowIDReusePolicy == .allowDuplicateFailedOnly
+    /// Whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
+    public func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
+        newestForgotten > 0 && (policy == .rejectDuplicate || policy == .allowDuplicateFailedOnly)
+            && run(workflowID: workflowID) == nil
     }
 
-    /// The machine does not know any run of the workflow id; it may have forgotten some. Those do not matter to children.
     private func meetForgotten(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
         let request = start.request
-        guard newestForgotten > 0, start.parent == nil, Self.dependsOnFormerRuns(request) else { return nil }
+        guard needsFormerRun(request.workflowID, request.workflowIDReusePolicy) else { return nil }
         guard let former = start.former, former.knownIndex >= newestForgotten else { throw .outdated }
         guard former.status != .unspecified else { return nil }
         if !request.requestID.isEmpty, former.requestID == request.requestID {

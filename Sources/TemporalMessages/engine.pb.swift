@@ -356,13 +356,15 @@ public struct FormerRun: ComparedByEncoding {
     public var runID: String
     /// Of its start.
     public var requestID: String
+    public var workflowID: String
 
-    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "") {
+    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "", workflowID: String = "") {
         self.knownIndex = knownIndex
         self.run = run
         self.status = status
         self.runID = runID
         self.requestID = requestID
+        self.workflowID = workflowID
     }
 }
 
@@ -385,7 +387,8 @@ extension FormerRun: ProtobufMessage {
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.FormerRun.run"),
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.FormerRun.run_id"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.FormerRun.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.FormerRun.request_id"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -394,6 +397,7 @@ extension FormerRun: ProtobufMessage {
         raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.workflow_id = writer.text(self.workflowID)
     }
 }
 
@@ -1049,9 +1053,12 @@ extension ExecutionCommand {
     /// Something of the run is due: a timer, a timeout, or the next attempt of an activity.
     public struct Advance: Equatable, Sendable {
         public var run: LogIndex
+        /// For the child that the run starts next.
+        public var former: FormerRun?
 
-        public init(run: LogIndex = 0) {
+        public init(run: LogIndex = 0, former: FormerRun? = nil) {
             self.run = run
+            self.former = former
         }
     }
 }
@@ -1062,11 +1069,13 @@ extension ExecutionCommand.Advance: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AdvanceExecution.run"))
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AdvanceExecution.run"),
+            former: try FieldReader.message(raw.pointee.former))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run = self.run.rawValue
+        raw.pointee.former = writer.message(self.former)
     }
 }
 

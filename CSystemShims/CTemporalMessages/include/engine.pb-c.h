@@ -261,10 +261,11 @@ struct  Raftoral__Engine__FormerRun
    * of its start
    */
   char *request_id;
+  char *workflow_id;
 };
 #define RAFTORAL__ENGINE__FORMER_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__former_run__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__UpdateExecution
@@ -550,10 +551,14 @@ struct  Raftoral__Engine__AdvanceExecution
 {
   ProtobufCMessage base;
   uint64_t run;
+  /*
+   * for the child that the run starts next
+   */
+  Raftoral__Engine__FormerRun *former;
 };
 #define RAFTORAL__ENGINE__ADVANCE_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__advance_execution__descriptor) \
-    , 0 }
+    , 0, NULL }
 
 
 struct  Raftoral__Engine__ChangeSearchAttributes__AddedEntry

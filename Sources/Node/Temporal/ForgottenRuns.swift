@@ -25,6 +25,19 @@ extension Node {
         requestTurn()
     }
 
+    /// The last run of a workflow id of which the machine has none.
+    func formerRun(_ id: String, of group: RaftGroup, completion: @escaping (Result<FormerRun, StorageError>) -> Void) {
+        let known = group.appliedIndex
+        forgottenRun(.workflow(id: id, runID: ""), of: group) { result in
+            completion(
+                result.map { run in
+                    FormerRun(
+                        knownIndex: known, run: run?.id.index ?? 0, status: run?.state.status ?? .unspecified,
+                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id)
+                })
+        }
+    }
+
     /// Forgotten runs that began before `index`, newest first, without their histories.
     func forgottenRuns(
         before index: LogIndex?, limit: Int, of group: RaftGroup,
@@ -104,17 +117,13 @@ extension TemporalService {
     ) {
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
-        guard ExecutionMachine.dependsOnFormerRuns(start.request), group.hasForgottenRuns,
-            group.executions?.run(workflowID: id) == nil
+        guard group.executions?.needsFormerRun(id, start.request.workflowIDReusePolicy) == true
         else { return propose(start, orAgainFor: call, completion) }
-        let known = group.appliedIndex
-        node.forgottenRun(.workflow(id: id, runID: ""), of: group) { result in
+        node.formerRun(id, of: group) { result in
             switch result {
-            case .success(let run):
+            case .success(let former):
                 var start = start
-                start.former = FormerRun(
-                    knownIndex: known, run: run?.id.index ?? 0, status: run?.state.status ?? .unspecified,
-                    runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "")
+                start.former = former
                 propose(start, orAgainFor: call, completion)
             case .failure(let error):
                 call.fail(.unavailable, "earlier runs of the workflow cannot be looked up: \(error)")

@@ -56,10 +56,26 @@ extension Node {
         let countMax = limits.node.timerBatchCountMax
         for run in machine.dueRuns(at: time, limit: countMax) {
             // Each child begins with an entry of its own.
-            for _ in 0..<max(1, min(machine.run(run)?.state.outbox.count ?? 0, countMax)) {
-                group.advancesUnderWay += 1
-                propose(.advance(.init(run: run)), to: group) { [unowned group] _ in group.advancesUnderWay -= 1 }
+            let ids = machine.run(run)?.state.outbox.prefix(countMax).map(machine.idToLookUp) ?? []
+            // The store answers in order, but later than entries without a lookup are proposed.
+            for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {
+                advance(run, afterLookingUp: id, in: group)
             }
+        }
+    }
+
+    private func advance(_ run: LogIndex, afterLookingUp workflowID: String?, in group: RaftGroup) {
+        group.advancesUnderWay += 1
+        let advance = { [weak self, weak group] (former: FormerRun?) -> Void in
+            self?.propose(.advance(.init(run: run, former: former)), to: group) { [weak group] _ in
+                group?.advancesUnderWay -= 1
+            }
+        }
+        guard let workflowID else { return advance(nil) }
+        formerRun(workflowID, of: group) { [clock = environment.clock] result in
+            if case .success(let former) = result { return advance(former) }
+            // The child waits for another lookup. The timers of its parent still have to fire.
+            _ = clock.schedule(after: .milliseconds(100)) { advance(nil) }
         }
     }
 

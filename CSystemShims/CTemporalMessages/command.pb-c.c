@@ -1621,7 +1621,7 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__modify_workflow_pro
   (ProtobufCMessageInit) temporal__api__command__v1__modify_workflow_properties_command_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors[11] =
+static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors[12] =
 {
   {
     "workflow_type",
@@ -1708,6 +1708,18 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_ne
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "cron_schedule",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes, cron_schedule),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "header",
     12,
     PROTOBUF_C_LABEL_NONE,
@@ -1758,12 +1770,13 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_ne
 };
 static const unsigned temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_indices_by_name[] = {
   5,   /* field[5] = backoff_start_interval */
-  7,   /* field[7] = header */
-  10,   /* field[10] = inherit_build_id */
+  7,   /* field[7] = cron_schedule */
+  8,   /* field[8] = header */
+  11,   /* field[11] = inherit_build_id */
   2,   /* field[2] = input */
-  8,   /* field[8] = memo */
+  9,   /* field[9] = memo */
   6,   /* field[6] = retry_policy */
-  9,   /* field[9] = search_attributes */
+  10,   /* field[10] = search_attributes */
   1,   /* field[1] = task_queue */
   3,   /* field[3] = workflow_run_timeout */
   4,   /* field[4] = workflow_task_timeout */
@@ -1772,8 +1785,8 @@ static const unsigned temporal__api__command__v1__continue_as_new_workflow_execu
 static const ProtobufCIntRange temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 12, 7 },
-  { 0, 11 }
+  { 11, 7 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor =
 {
@@ -1783,7 +1796,7 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__continue_as_new_wor
   "Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes",
   "temporal.api.command.v1",
   sizeof(Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes),
-  11,
+  12,
   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors,
   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_indices_by_name,
   2,  temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__number_ranges,

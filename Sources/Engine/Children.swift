@@ -33,7 +33,7 @@ extension Execution {
         if child.taskQueue?.name.isEmpty ?? true { child.taskQueue = request.taskQueue }
         child.taskQueue = Temporal.TaskQueue(name: child.taskQueue?.name ?? "", kind: .normal)
         let runTimeout = shorter(child.workflowRunTimeout.milliseconds, child.workflowExecutionTimeout.milliseconds)
-        child.workflowRunTimeout = Temporal.Duration(limit: runTimeout)
+        child.workflowRunTimeout = Temporal.Duration(milliseconds: runTimeout)
         child.workflowTaskTimeout = Temporal.Duration(
             milliseconds: Self.workflowTaskTimeout(child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }

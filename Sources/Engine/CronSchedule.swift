@@ -17,7 +17,7 @@ public struct CronSchedule: Equatable, Sendable {
     private static let monthNames = "jan feb mar apr may jun jul aug sep oct nov dec".split(separator: " ")
     private static let dayNames = "sun mon tue wed thu fri sat".split(separator: " ")
 
-    /// Nil for text that is none, an empty one too.
+    /// Nil for text that is no schedule, or names no day, such as the 30th of February.
     public init?(_ text: String) {
         if text.hasPrefix("@every ") {
             guard let milliseconds = Self.duration(text.dropFirst(7)), milliseconds >= 1_000 else { return nil }
@@ -32,6 +32,7 @@ public struct CronSchedule: Equatable, Sendable {
         kind = .fields(minutes: minutes, hours: hours, days: days, months: months, weekdays: weekdays)
         isAnyDay = fields[2].first == "*" || fields[2].first == "?"
         isAnyWeekday = fields[4].first == "*" || fields[4].first == "?"
+        guard next(after: 0) != nil else { return nil }
     }
 
     /// `1,5-10/2,*/15`, with names for numbers.
@@ -87,7 +88,7 @@ public struct CronSchedule: Equatable, Sendable {
         return digits.isEmpty && total > 0 ? total : nil
     }
 
-    /// The first time after `milliseconds`. Nil: there is none in eight years, as for the 30th of February.
+    /// The first time after `milliseconds`. Nil: there is none in eight years.
     /// - Parameter start: of the last run, from which intervals count.
     public func next(after milliseconds: Int64, from start: Int64? = nil) -> Int64? {
         let fields: (minutes: Set<Int>, hours: Set<Int>, days: Set<Int>, months: Set<Int>, weekdays: Set<Int>)

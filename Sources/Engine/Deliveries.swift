@@ -91,7 +91,8 @@ extension ExecutionMachine {
             requestID: "\(parent.state.runID)/\(message.initiatedEventID)",
             workflowIDReusePolicy: child.workflowIDReusePolicy, retryPolicy: child.retryPolicy,
             cronSchedule: child.cronSchedule, memo: child.memo, searchAttributes: child.searchAttributes,
-            header: child.header, userMetadata: message.userMetadata, priority: child.priority)
+            header: child.header, userMetadata: message.userMetadata,
+            priority: child.priority.isEmpty ? parent.request.priority : child.priority)
         let relation = ParentExecution(
             run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
             root: parent.root)
@@ -111,12 +112,11 @@ extension ExecutionMachine {
         guard let child = current(closed.child), child.isRunning, isParent(parent, of: child) else {
             return
         }
-        let reason = "by parent close policy"
         if closed.policy == .requestCancel {
-            let request = Temporal.RequestCancelWorkflowExecutionRequest(identity: Self.identity, reason: reason)
-            update(child, &change) { $0.requestCancel(request, &$1) }
+            update(child, &change) { $0.requestCancel(.init(identity: Self.identity), &$1, from: parent.execution) }
         } else {
-            let request = Temporal.TerminateWorkflowExecutionRequest(reason: reason, identity: Self.identity)
+            let request = Temporal.TerminateWorkflowExecutionRequest(
+                reason: "by parent close policy", identity: Self.identity)
             update(child, &change) { $0.terminate(request, &$1) }
         }
     }
@@ -136,11 +136,13 @@ extension ExecutionMachine {
 
     // MARK: - Other workflows
 
+    /// As with Temporal, a workflow cannot send to itself.
     private func receiver(
         _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: Execution
     ) -> Execution? {
-        let run = current(execution)
-        return childOnly && !(run.map { isParent(sender, of: $0) } ?? false) ? nil : run
+        guard let execution, execution.workflowID != sender.request.workflowID else { return nil }
+        guard childOnly else { return run(workflowID: execution.workflowID, runID: execution.runID) }
+        return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
     }
 
     private func deliver(

@@ -100,12 +100,12 @@ public final class ExecutionMachine {
                 try run.signal(signal.request, &change)
             }
         case .cancel(let cancel):
-            let run = try find(cancel.request.workflowExecution, chain: cancel.request.firstExecutionRunID)
+            let run = try find(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
             guard run.isRunning else { return .done }
             return update(run, &change) { $0.requestCancel(cancel.request, &$1) }
         case .terminate(let terminate):
             let run = try running(
-                terminate.request.workflowExecution, chain: terminate.request.firstExecutionRunID)
+                terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
             return update(run, &change) { $0.terminate(terminate.request, &$1) }
         case .startWorkflowTask(let start):
             return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
@@ -370,10 +370,17 @@ public final class ExecutionMachine {
         return run
     }
 
+    /// With the first run of a chain, a request is for the chain, whichever of its runs it names.
+    private func find(_ execution: Temporal.WorkflowExecution?, orNewestOf chain: String) throws(ExecutionRejection)
+        -> Execution
+    {
+        try find(chain.isEmpty ? execution : execution.map { .init(workflowID: $0.workflowID) }, chain: chain)
+    }
+
     func running(
-        _ execution: Temporal.WorkflowExecution?, chain: String = ""
+        _ execution: Temporal.WorkflowExecution?, orNewestOf chain: String = ""
     ) throws(ExecutionRejection) -> Execution {
-        let run = try find(execution, chain: chain)
+        let run = try find(execution, orNewestOf: chain)
         guard run.isRunning else { throw .notFound("workflow execution already completed") }
         return run
     }

@@ -42,7 +42,7 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case invalid(String)
     case exhausted(String)
     case precondition(String)
-    case alreadyStarted(workflowID: String, runID: String, startRequestID: String)
+    case alreadyStarted(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
     case outdated
 }

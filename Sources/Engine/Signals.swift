@@ -3,7 +3,8 @@ import RaftoralTemporalMessages
 // What comes from outside: signals, and the two ways to end a run.
 extension Execution {
     static let signalCountMax = 10_000
-    /// An ended run keeps the request ids of its last signals: one of them may have ended it before its sender got the answer.
+    /// An ended run and its successor keep the request ids of its last signals: one of them may have ended it before its
+    /// sender got the answer.
     static let endedSignalCountMax = 16
 
     /// Each request id counts once.
@@ -32,6 +33,7 @@ extension Execution {
     ) -> ExecutionResult {
         guard !state.isCancelRequested else { return .done }
         state.isCancelRequested = true
+        endBackoff(change)
         record(
             [
                 .workflowExecutionCancelRequestedEventAttributes(

@@ -12,15 +12,23 @@ extension ExecutionMachine {
             if let updateID = start.update?.request?.meta?.updateID, last.knowsUpdate(updateID) {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
+            if let signal = start.signal, last.state.signalRequestIDs.contains(signal.requestID) {
+                return .started(
+                    last.id.index, runID: last.state.runID, isNew: last.request.requestID == request.requestID)
+            }
             if !request.requestID.isEmpty, last.request.requestID == request.requestID {
                 try admit(start.update, to: last, &change)
-                return .started(last.id.index, runID: last.state.runID, isNew: true)
+                let eager = last.state.workflowTask.flatMap {
+                    $0.startedIndex == last.id.index ? last.token(of: $0) : nil
+                }
+                return .started(
+                    last.id.index, runID: last.state.runID, isNew: true,
+                    task: request.requestEagerExecution && last.state.runID == last.state.firstRunID ? eager : nil)
             }
             if last.isRunning {
                 if let result = try meet(last, start, &change) { return result }
             } else if !request.mayReuse(last.state.status) {
-                throw .alreadyStarted(
-                    workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID)
+                throw last.alreadyStarted
             }
         }
         if let result = try meetForgotten(start) { return result }
@@ -74,11 +82,13 @@ extension ExecutionMachine {
             return nil
         }
         guard start.signal != nil || start.request.workflowIDConflictPolicy == .useExisting else {
-            throw .alreadyStarted(
-                workflowID: run.request.workflowID, runID: run.state.runID, startRequestID: run.request.requestID)
+            throw run.alreadyStarted
         }
         if let signal = start.signal {
-            try update(run, &change) { run, change throws(ExecutionRejection) in try run.signal(signal, &change) }
+            try update(run, &change) { run, change throws(ExecutionRejection) in
+                run.endBackoff(change)
+                return try run.signal(signal, &change)
+            }
         }
         try admit(start.update, to: run, &change)
         return .started(run.id.index, runID: run.state.runID, isNew: false)
@@ -109,6 +119,7 @@ extension ExecutionMachine {
             run.append(
                 .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata)
             if let signal = start.signal {
+                if !signal.requestID.isEmpty { run.state.signalRequestIDs = [signal.requestID] }
                 run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change)
             }
             run.scheduleWorkflowTask(&change)
@@ -135,6 +146,12 @@ extension Execution {
     /// Of the tree of children in which it is.
     public var root: Temporal.WorkflowExecution { state.root ?? execution }
 
+    fileprivate var alreadyStarted: ExecutionRejection {
+        .alreadyStarted(
+            workflowID: request.workflowID, runID: state.runID, startRequestID: request.requestID,
+            firstRunID: state.firstRunID)
+    }
+
     func startAttributes(
         _ request: Temporal.StartWorkflowExecutionRequest
     ) -> Temporal.WorkflowExecutionStartedEventAttributes {
@@ -147,7 +164,8 @@ extension Execution {
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
             workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),
-            workflowRunTimeout: Temporal.Duration(limit: runTimeout),
+            workflowRunTimeout: request.workflowRunTimeout == nil
+                ? .init(limit: runTimeout) : .init(milliseconds: runTimeout),
             workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
             originalExecutionRunID: state.runID, identity: request.identity, firstExecutionRunID: state.firstRunID,
             retryPolicy: request.retryPolicy, attempt: state.attempt,

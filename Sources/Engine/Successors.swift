@@ -37,7 +37,7 @@ extension ExecutionMachine {
             start.initiator = successor.initiator
             start.continuedFailure = successor.failure
             start.lastCompletionResult = successor.state.lastCompletionResult
-            run.append(.workflowExecutionStartedEventAttributes(start), change, userMetadata: request.userMetadata)
+            run.append(.workflowExecutionStartedEventAttributes(start), change)
             run.scheduleWorkflowTask(&change)
             return .done
         }
@@ -60,9 +60,18 @@ extension Execution {
     ) -> Successor {
         var kept = request
         kept.workflowStartDelay = nil
+        kept.userMetadata = []
+        // A retry or a cron run begins as this run began.
+        if initiator != .workflow,
+            case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
+        {
+            kept.memo = try? Temporal.Memo(decoding: start.memo)
+            kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
+        }
         let state = ExecutionState(
             runID: makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
-            nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
+            nextAttempt: 1, signalRequestIDs: self.state.signalRequestIDs.suffix(Self.endedSignalCountMax),
+            firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
             chainExpiresMilliseconds: self.state.chainExpiresMilliseconds, attempt: attempt,
             parent: self.state.parent, root: self.state.root, lastCompletionResult: result,
             executionMilliseconds: change.now + delay,
@@ -128,8 +137,7 @@ extension Execution {
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
         guard let schedule = CronSchedule(request.cronSchedule),
-            let next = schedule.next(after: change.now, from: state.executionMilliseconds),
-            state.chainExpiresMilliseconds == 0 || next < state.chainExpiresMilliseconds
+            let next = schedule.next(after: change.now, from: state.executionMilliseconds)
         else { return nil }
         return successor(
             request, attempt: 1, after: next - change.now, .cronSchedule, failure: failure, result: result, change)
@@ -150,8 +158,12 @@ extension Execution {
         if let timeout = asked.workflowRunTimeout, timeout.milliseconds > 0 { next.workflowRunTimeout = timeout }
         if let timeout = asked.workflowTaskTimeout, timeout.milliseconds > 0 { next.workflowTaskTimeout = timeout }
         if let policy = asked.retryPolicy { next.retryPolicy = policy }
+        next.workflowRunTimeout = Temporal.Duration(
+            milliseconds: shorter(next.workflowRunTimeout.milliseconds, next.workflowExecutionTimeout.milliseconds))
+        next.cronSchedule = asked.cronSchedule
         next.memo = asked.memo
         next.searchAttributes = asked.searchAttributes
+        next.searchAttributes?.addTypes(change.attributeTypes)
         var delay = asked.backoffStartInterval.milliseconds
         if delay == 0 { delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds)) }
         let successor = successor(next, attempt: 1, after: delay, .workflow, change)

@@ -27,7 +27,9 @@ extension Execution {
         }
         state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
         if isFunction { return try accept(request, updateID, &change) }
-        scheduleWorkflowTask(&change, isSpeculative: true)
+        endBackoff(change)
+        // The first task has to stay, whatever becomes of the update.
+        scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
     }
 
     /// A run that has ended knows those that were completed.

@@ -47,6 +47,11 @@ extension Execution {
         change.effects.append(.workflowTaskQueued(id.index))
     }
 
+    /// The next workflow task does not wait for the rest of a start delay, or for the time of a retry or cron run.
+    func endBackoff(_ change: borrowing Change) {
+        state.firstTaskMilliseconds = min(state.firstTaskMilliseconds, change.now)
+    }
+
     private func scheduled(_ task: PendingWorkflowTask) -> Temporal.WorkflowTaskScheduledEventAttributes {
         Temporal.WorkflowTaskScheduledEventAttributes(
             taskQueue: task.taskQueue, startToCloseTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),

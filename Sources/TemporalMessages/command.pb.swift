@@ -548,8 +548,9 @@ extension Temporal {
         public var memo: Temporal.Memo?
         public var searchAttributes: Temporal.SearchAttributes?
         public var inheritBuildID: Bool
+        public var cronSchedule: String
 
-        public init(workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, backoffStartInterval: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false) {
+        public init(workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, backoffStartInterval: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false, cronSchedule: String = "") {
             self.workflowType = workflowType
             self.taskQueue = taskQueue
             self.input = input
@@ -561,6 +562,7 @@ extension Temporal {
             self.memo = memo
             self.searchAttributes = searchAttributes
             self.inheritBuildID = inheritBuildID
+            self.cronSchedule = cronSchedule
         }
     }
 }
@@ -590,7 +592,8 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
             header: FieldReader.bytes(raw.pointee.header),
             memo: try FieldReader.message(raw.pointee.memo),
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
-            inheritBuildID: raw.pointee.inherit_build_id != 0)
+            inheritBuildID: raw.pointee.inherit_build_id != 0,
+            cronSchedule: try FieldReader.text(raw.pointee.cron_schedule, "temporal.api.command.v1.ContinueAsNewWorkflowExecutionCommandAttributes.cron_schedule"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -605,6 +608,7 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
         raw.pointee.memo = writer.message(self.memo)
         raw.pointee.search_attributes = writer.message(self.searchAttributes)
         raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
+        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
     }
 }
 

@@ -25,7 +25,7 @@ final class CronScheduleTests: XCTestCase {
         for (text, after, next) in cases {
             XCTAssertEqual(CronSchedule(text)?.next(after: try date(after)), try date(next), text)
         }
-        XCTAssertNil(CronSchedule("0 0 30 2 *")?.next(after: 0))
+        XCTAssertNil(CronSchedule("0 0 30 2 *"))
     }
 
     /// What falls into a long run is left out.

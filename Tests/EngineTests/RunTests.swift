@@ -27,7 +27,7 @@ final class RunTests: XCTestCase {
         XCTAssertEqual(bench.start(), .started(1, runID: "run-1", isNew: true), "the same request")
         XCTAssertEqual(
             bench.start(requestID: "other"),
-            .refused(.alreadyStarted(workflowID: "w", runID: "run-1", startRequestID: "r")))
+            .refused(.alreadyStarted(workflowID: "w", runID: "run-1", startRequestID: "r", firstRunID: "run-1")))
         bench.request.workflowIDConflictPolicy = .useExisting
         XCTAssertEqual(bench.start(), .started(1, runID: "run-1", isNew: false))
         bench.request.workflowIDConflictPolicy = .terminateExisting

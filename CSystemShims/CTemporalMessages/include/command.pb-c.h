@@ -233,10 +233,11 @@ struct  Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttribu
   Temporal__Api__Common__V1__Memo *memo;
   Temporal__Api__Common__V1__SearchAttributes *search_attributes;
   protobuf_c_boolean inherit_build_id;
+  char *cron_schedule;
 };
 #define TEMPORAL__API__COMMAND__V1__CONTINUE_AS_NEW_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor) \
-    , NULL, NULL, {0,NULL}, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0 }
+    , NULL, NULL, {0,NULL}, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes

@@ -88,12 +88,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         execute(.init(runID: node.makeRunID(), request: request), for: call) { [node, group] result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
             if let task, call.isCancelled { node.dispatcher?.insist(on: .returnWorkflowTask(.init(token: task))) }
+            let run = group.executions?.run(index)
             return Temporal.StartWorkflowExecutionResponse(
                 runID: runID,
-                eagerWorkflowTask: task.flatMap {
-                    group.executions?.run(index)?.workflowTaskAnswer($0, hasCache: false)
-                },
-                started: isNew, status: .running, firstExecutionRunID: runID)
+                eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
+                started: isNew, status: run?.state.status ?? .unspecified,
+                firstExecutionRunID: run?.state.firstRunID ?? runID)
         }
     }
 
@@ -105,9 +105,10 @@ struct TemporalService: TemporalWorkflowServiceHandler {
             return call.fail(.invalidArgument, "SignalName is not set on request.")
         }
         execute(.init(runID: node.makeRunID(), request: start, signal: request.signal), for: call) { result in
-            guard case .started(_, let runID, let isNew, _) = result else { return nil }
+            guard case .started(let index, let runID, let isNew, _) = result else { return nil }
             return Temporal.SignalWithStartWorkflowExecutionResponse(
-                runID: runID, started: isNew, firstExecutionRunID: runID)
+                runID: runID, started: isNew,
+                firstExecutionRunID: group.executions?.run(index)?.state.firstRunID ?? runID)
         }
     }
 
@@ -160,6 +161,8 @@ struct TemporalService: TemporalWorkflowServiceHandler {
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
         guard check(request.namespace, call) else { return }
+        var request = request
+        if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
         execute(.terminate(.init(request: request)), for: call) { _ in Temporal.TerminateWorkflowExecutionResponse() }
     }
 
@@ -223,9 +226,9 @@ extension ExecutionRejection {
         case .outdated: return (GRPCStatus(.unavailable, "ended workflows were looked up too late: try again"), nil)
         case .exhausted(let reason): return (GRPCStatus(.resourceExhausted, reason), nil)
         case .precondition(let reason): return (GRPCStatus(.failedPrecondition, reason), nil)
-        case .alreadyStarted(let workflowID, let runID, let startRequestID):
+        case .alreadyStarted(let workflowID, let runID, let startRequestID, let firstRunID):
             let failure = Temporal.WorkflowExecutionAlreadyStartedFailure(
-                startRequestID: startRequestID, runID: runID, firstExecutionRunID: runID)
+                startRequestID: startRequestID, runID: runID, firstExecutionRunID: firstRunID ?? runID)
             let text = "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID)."
             return (
                 GRPCStatus(.alreadyExists, text),

@@ -1,0 +1,77 @@
+import RaftoralTemporalMessages
+import XCTest
+
+@testable import RaftoralEngine
+
+/// Runs that follow each other under one workflow id, and the waits before them.
+final class ChainTests: XCTestCase {
+    private let bench = Bench()
+
+    func test_aSignalThatIsRepeatedAfterContinueAsNewArrivesOnce() {
+        bench.start()
+        bench.signal("s", requestID: "once")
+        bench.complete(bench.take(), .continued)
+        XCTAssertEqual(bench.signal("s", requestID: "once"), .done)
+        XCTAssertEqual(bench.events, ["workflowExecutionStarted"])
+    }
+
+    func test_aSignalWithStartThatIsRepeatedAfterTheEndStartsNothing() {
+        bench.start()
+        let signal = Temporal.SignalWorkflowExecutionRequest(signalName: "s", requestID: "once")
+        let first = bench.start(signal: signal, requestID: "once")
+        bench.complete(bench.take(), .done)
+        XCTAssertEqual(bench.start(signal: signal, requestID: "once"), first)
+    }
+
+    func test_aRepeatedEagerStartGetsItsTask() {
+        bench.request.requestEagerExecution = true
+        let first = bench.start()
+        guard case .started(_, _, _, _?) = first else { return XCTFail("\(first)") }
+        XCTAssertEqual(bench.start(), first)
+    }
+
+    func test_aCancellationAnUpdateAndASignalWithStartEndABackoff() {
+        let calls: [(Bench) -> ExecutionResult] = [
+            { $0.cancel() }, { $0.start(signal: .init(signalName: "s"), requestID: "second") },
+            { $0.apply(.update(.init(request: .init(workflowExecution: .init(workflowID: "w"))))) },
+        ]
+        for call in calls {
+            let bench = Bench()
+            bench.request.workflowStartDelay = .init(milliseconds: 60_000)
+            bench.start()
+            bench.signal("waits")
+            XCTAssertNil(bench.run.state.workflowTask)
+            _ = call(bench)
+            XCTAssertEqual(bench.run.state.workflowTask?.isSpeculative, false)
+        }
+    }
+
+    func test_aCronRunBeginsWithTheFirstMemoAndContinueAsNewEndsTheSchedule() {
+        bench.request.cronSchedule = "@every 5s"
+        bench.request.memo = .init(fields: ["m": [1]])
+        bench.start()
+        bench.pass(5_000)
+        bench.complete(
+            bench.take(), .modifyWorkflowPropertiesCommandAttributes(.init(upsertedMemo: .init(fields: ["m": [2]]))),
+            .done)
+        XCTAssertEqual(bench.run.request.memo?.fields, ["m": [1]])
+        bench.pass(5_000)
+        bench.complete(bench.take(), .continued)
+        bench.complete(bench.take(), .done)
+        XCTAssertEqual(bench.run.state.status, .completed)
+    }
+
+    func test_aRunIDNamesOneRunUnlessTheRequestNamesTheChain() {
+        bench.start()
+        bench.complete(bench.take(), .continued)
+        bench.start("sender")
+        bench.complete(bench.take("sender"), .signal(to: "w", runID: "run-1"), .signal(to: "sender"))
+        XCTAssertEqual(bench.events("sender").count { $0 == "signalExternalWorkflowExecutionFailed" }, 2)
+        bench.apply(
+            .terminate(
+                .init(
+                    request: .init(
+                        workflowExecution: .init(workflowID: "w", runID: "run-1"), firstExecutionRunID: "run-1"))))
+        XCTAssertEqual(bench.run.state.status, .terminated)
+    }
+}

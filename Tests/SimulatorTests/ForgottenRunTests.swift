@@ -106,4 +106,68 @@ final class ForgottenRunTests: ClusterOfThree {
         XCTAssertNotEqual(try start("w0", .allowDuplicateFailedOnly).runID, first.runID)
         XCTAssertNotEqual(try start("new").runID, "")
     }
+
+    /// Takes the next workflow task, and completes it.
+    private func work(_ commands: Temporal.Command.Attributes...) throws {
+        let task: Temporal.PollWorkflowTaskQueueResponse = try ask(
+            Path.pollWorkflowTaskQueue, Temporal.PollWorkflowTaskQueueRequest(taskQueue: .init(name: "q")))
+        let _: Temporal.RespondWorkflowTaskCompletedResponse = try ask(
+            Path.respondWorkflowTaskCompleted,
+            Temporal.RespondWorkflowTaskCompletedRequest(
+                taskToken: task.taskToken, commands: commands.map { .init(attributes: $0) }))
+    }
+
+    /// The workflow `w` continues as new, gets a signal, ends and is forgotten. Returns the id of its first run.
+    private func forgetAChain() throws -> String {
+        waitUntil("the cluster serves workers") {
+            (self.machines[0].node?.membership.state.protocolLevel ?? 0) >= Version.executionsLevel
+        }
+        let first = try start("w")
+        try work(.continueAsNewWorkflowExecutionCommandAttributes(.init()))
+        let _: Temporal.SignalWorkflowExecutionResponse = try ask(
+            Path.signalWorkflowExecution,
+            Temporal.SignalWorkflowExecutionRequest(workflowExecution: .init(workflowID: "w"), signalName: "s"))
+        try terminate("w")
+        letTimePass(.seconds(61))
+        for id in ["a", "b"] {
+            try start(id)
+            try terminate(id)
+        }
+        XCTAssertEqual(events("w"), [])
+        return first.runID
+    }
+
+    private func events(_ id: String) -> [Temporal.EventType] {
+        guard let history = machines[0].node?.groups[.firstWorkflows]?.executions?.run(workflowID: id)?.history else {
+            return []
+        }
+        return (1...history.count).compactMap { history.event($0)?.eventType }
+    }
+
+    func test_aForgottenWorkflowCountsForTheIDOfAChild() throws {
+        _ = try forgetAChain()
+        func child(_ id: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Temporal.Command.Attributes {
+            .startChildWorkflowExecutionCommandAttributes(
+                .init(workflowID: id, workflowType: .init(name: "t"), workflowIDReusePolicy: policy))
+        }
+        try start("parent")
+        try work(
+            child("x", .rejectDuplicate), child("y", .allowDuplicate), child("w", .rejectDuplicate),
+            child("z", .rejectDuplicate))
+        waitUntil("the last child has begun") { !self.events("z").isEmpty }
+        XCTAssertEqual(
+            events("parent").suffix(3),
+            [.childWorkflowExecutionStarted, .startChildWorkflowExecutionFailed, .childWorkflowExecutionStarted])
+        XCTAssertEqual(events("w"), [])
+    }
+
+    func test_aForgottenRunIsResetWithTheSignalsOfItsSuccessors() throws {
+        let first = try forgetAChain()
+        let _: Temporal.ResetWorkflowExecutionResponse = try ask(
+            Path.resetWorkflowExecution,
+            Temporal.ResetWorkflowExecutionRequest(
+                workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4))
+        XCTAssertEqual(
+            events("w").suffix(3), [.workflowTaskFailed, .workflowExecutionSignaled, .workflowTaskScheduled])
+    }
 }

@@ -2829,7 +2829,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pause_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_descriptors[3] =
 {
   {
     "request",
@@ -2843,14 +2843,40 @@ static const ProtobufCFieldDescriptor raftoral__engine__unpause_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "resets_attempts",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnpauseActivity, resets_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "resets_heartbeat",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnpauseActivity, resets_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__unpause_activity__field_indices_by_name[] = {
   0,   /* field[0] = request */
+  1,   /* field[1] = resets_attempts */
+  2,   /* field[2] = resets_heartbeat */
 };
 static const ProtobufCIntRange raftoral__engine__unpause_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor =
 {
@@ -2860,7 +2886,7 @@ const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor 
   "Raftoral__Engine__UnpauseActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__UnpauseActivity),
-  1,
+  3,
   raftoral__engine__unpause_activity__field_descriptors,
   raftoral__engine__unpause_activity__field_indices_by_name,
   1,  raftoral__engine__unpause_activity__number_ranges,
@@ -5218,7 +5244,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[18] =
 {
   {
     "scheduled_event_id",
@@ -5424,12 +5450,25 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "clears_heartbeat",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, clears_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
   4,   /* field[4] = attempt_milliseconds */
   1,   /* field[1] = attributes */
   13,   /* field[13] = cancel_requested_event_id */
+  17,   /* field[17] = clears_heartbeat */
   14,   /* field[14] = ended_milliseconds */
   10,   /* field[10] = heartbeat_details */
   11,   /* field[11] = heartbeat_milliseconds */
@@ -5447,7 +5486,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
 static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -5457,7 +5496,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  17,
+  18,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
   1,  raftoral__engine__pending_activity__number_ranges,

@@ -10998,7 +10998,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_activ
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__pause_activity_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors[8] =
 {
   {
     "namespace",
@@ -11072,19 +11072,45 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpaus
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_attempts",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseActivityRequest, reset_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_heartbeat",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseActivityRequest, reset_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__unpause_activity_request__field_indices_by_name[] = {
   1,   /* field[1] = execution */
   3,   /* field[3] = id */
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
+  6,   /* field[6] = reset_attempts */
+  7,   /* field[7] = reset_heartbeat */
   4,   /* field[4] = type */
   5,   /* field[5] = unpause_all */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__unpause_activity_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_activity_request__descriptor =
 {
@@ -11094,7 +11120,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_act
   "Temporal__Api__Workflowservice__V1__UnpauseActivityRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__UnpauseActivityRequest),
-  6,
+  8,
   temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors,
   temporal__api__workflowservice__v1__unpause_activity_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__unpause_activity_request__number_ranges,

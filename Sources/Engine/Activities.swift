@@ -115,7 +115,8 @@ extension Execution {
     }
 
     /// Where the activity stands in `state.activities`.
-    func activity(_ target: ActivityTarget) throws(ExecutionRejection) -> Int {
+    /// - Parameter mayWait: whether it counts when no attempt is under way.
+    func activity(_ target: ActivityTarget, mayWait: Bool = false) throws(ExecutionRejection) -> Int {
         let place =
             if let token = target.token {
                 state.activities.firstIndex {
@@ -125,7 +126,9 @@ extension Execution {
             } else {
                 state.activities.firstIndex { $0.attributes.activityID == target.activityID }
             }
-        guard let place else { throw .notFound("invalid activityID or activity already timed out or completed") }
+        guard let place, mayWait || state.activities[place].startedIndex > 0 else {
+            throw .notFound("invalid activityID or activity already timed out or completed")
+        }
         return place
     }
 
@@ -145,7 +148,8 @@ extension Execution {
     func endActivity(
         _ end: ExecutionCommand.EndActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activity(end.target)
+        // A failure that is reported twice must not use up the next attempt.
+        let place = try activity(end.target, mayWait: end.outcome == .completed)
         let activity = state.activities[place]
         switch end.outcome {
         case .completed:
@@ -204,13 +208,17 @@ extension Execution {
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
         // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
         if activity.isReset { activity.attempt = 1 }
-        let decision = activity.nextAttempt(after: failure, now: change.now)
+        var decision = activity.nextAttempt(after: failure, now: change.now)
+        // A pause interrupts the attempt. The operator who ends the pause asks for another one.
+        if activity.pause != nil, decision != .never(.nonRetryableFailure) { decision = .after(milliseconds: 0) }
         guard case .after(let delay) = decision else { return decision.retryState }
-        state.activities[place].attempt = activity.isReset ? 1 : activity.attempt + 1
+        state.activities[place].attempt = activity.attempt + 1
+        if activity.clearsHeartbeat { state.activities[place].heartbeatDetails = [] }
+        state.activities[place].clearsHeartbeat = false
         state.activities[place].isReset = false
         state.activities[place].startedIndex = 0
         state.activities[place].isQueued = false
-        state.activities[place].attemptMilliseconds = change.now + (activity.isReset ? 0 : delay)
+        state.activities[place].attemptMilliseconds = change.now + delay
         state.activities[place].endedMilliseconds = change.now
         state.activities[place].lastFailure = failure
         return .inProgress
@@ -219,7 +227,7 @@ extension Execution {
     // MARK: - Cancellation
 
     func requestCancelOfActivity(
-        _ scheduledID: Int64, _ completedID: Int64, _ outcome: inout CommandOutcome, _ change: borrowing Change
+        _ scheduledID: Int64, _ completedID: Int64, _ change: borrowing Change
     ) {
         let requestedID = append(
             .activityTaskCancelRequestedEventAttributes(
@@ -231,13 +239,12 @@ extension Execution {
         // A worker that has it hears of it by its next heartbeat.
         guard state.activities[place].startedIndex == 0 else { return }
         state.activities.remove(at: place)
-        append(
+        buffer(
             .activityTaskCanceledEventAttributes(
                 Temporal.ActivityTaskCanceledEventAttributes(
                     details: Temporal.Payload.list(text: "ACTIVITY_ID_NOT_STARTED"),
                     latestCancelRequestedEventID: requestedID, scheduledEventID: scheduledID)),
             change)
-        outcome.needsWorkflowTask = true
     }
 
     // MARK: - Time
@@ -297,6 +304,8 @@ extension PendingActivity {
             consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
         } else if pause == nil {
             consider(attemptMilliseconds, 0, nil)
+        } else {
+            return nil
         }
         consider(scheduledMilliseconds, attributes.scheduleToCloseTimeout.milliseconds, .scheduleToClose)
         if startedIndex > 0 {
@@ -321,7 +330,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
 }
 
 extension Temporal.TimeoutType {
-    fileprivate var name: String {
+    var name: String {
         switch self {
         case .startToClose: "StartToClose"
         case .scheduleToStart: "ScheduleToStart"

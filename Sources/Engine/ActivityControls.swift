@@ -22,11 +22,13 @@ extension Execution {
     }
 
     func unpause(
-        _ request: Temporal.UnpauseActivityExecutionRequest, _ change: inout Change
+        _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID)
+        let place = try place(ofActivity: unpause.request.activityID)
         guard state.activities[place].pause != nil else { return .done }
         state.activities[place].pause = nil
+        if unpause.resetsAttempts { state.activities[place].attempt = 1 }
+        if unpause.resetsHeartbeat { state.activities[place].heartbeatDetails = [] }
         beginAttempt(place, &change)
         return .done
     }
@@ -41,6 +43,7 @@ extension Execution {
         if !request.keepPaused { state.activities[place].pause = nil }
         if state.activities[place].startedIndex > 0 {
             state.activities[place].isReset = true
+            state.activities[place].clearsHeartbeat = request.resetHeartbeat
         } else {
             state.activities[place].attempt = 1
             beginAttempt(place, &change)
@@ -76,6 +79,11 @@ extension Execution {
         attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
         attributes.retryPolicy = attributes.retryPolicy?.filled
         state.activities[place].attributes = attributes
+        let activity = state.activities[place]
+        if !activity.isQueued, activity.attempt > 1, let policy = attributes.retryPolicy {
+            let due = activity.endedMilliseconds + policy.delay(after: activity.attempt - 1)
+            state.activities[place].attemptMilliseconds = max(due, change.now)
+        }
         // It may belong to another task queue now.
         if state.activities[place].isQueued, state.activities[place].startedIndex == 0 {
             change.effects.append(

@@ -2,8 +2,6 @@ import RaftoralTemporalMessages
 
 /// What the commands of a completed workflow task lead to besides their events.
 struct CommandOutcome {
-    /// Something happened at once that the workflow has to hear of.
-    var needsWorkflowTask = false
     /// Activities that the worker offers to begin with, by the ids of their events.
     var eagerActivities: [Int64] = []
 }
@@ -95,7 +93,7 @@ extension Execution {
             let scheduledID = schedule(activity, completedID, metadata, &change)
             if activity.requestEagerExecution { outcome.eagerActivities.append(scheduledID) }
         case .requestCancelActivityTaskCommandAttributes(let cancel):
-            requestCancelOfActivity(cancel.scheduledEventID, completedID, &outcome, change)
+            requestCancelOfActivity(cancel.scheduledEventID, completedID, change)
         case .startChildWorkflowExecutionCommandAttributes(let child): startChild(child, completedID, metadata, change)
         case .signalExternalWorkflowExecutionCommandAttributes(let signal):
             signalOther(signal, completedID, metadata, change)

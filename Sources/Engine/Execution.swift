@@ -60,13 +60,7 @@ public final class Execution {
     /// Adds events of the outside world, at once or once the workflow task that is out has ended, and has a worker look at them.
     func record(_ events: [Temporal.HistoryEvent.Attributes], _ change: inout Change) {
         if isTaskOut, !change.injectedBugs.appendsDuringTasks {
-            for attributes in events {
-                state.bufferedEvents.append(
-                    Temporal.HistoryEvent(
-                        eventTime: Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType,
-                        attributes: attributes))
-                bufferedByteCount += attributes.payloadByteCount
-            }
+            for attributes in events { buffer(attributes, change) }
             if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
             {
                 failWorkflowTask(.forceCloseCommand, "too many events came while the task was out", &change)
@@ -81,6 +75,15 @@ public final class Execution {
         if isFunction { cancelWaitTimers(change) }
         if task?.isTransient == true { state.nextAttempt = 1 }
         scheduleWorkflowTask(&change)
+    }
+
+    /// The event gets its place after the commands of the workflow task.
+    func buffer(_ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+        state.bufferedEvents.append(
+            Temporal.HistoryEvent(
+                eventTime: Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType,
+                attributes: attributes))
+        bufferedByteCount += attributes.payloadByteCount
     }
 
     /// Gives the buffered events their places: those that end an activity or a child come behind the others. Returns whether there were any.

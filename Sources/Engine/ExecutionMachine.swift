@@ -173,9 +173,8 @@ public final class ExecutionMachine {
                 try run.pause(request, change)
             }
         case .unpauseActivity(let unpause):
-            let request = unpause.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.unpause(request, &change)
+            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.unpause(unpause, &change)
             }
         case .resetActivity(let reset):
             let request = reset.request

@@ -62,6 +62,9 @@ extension Temporal.RetryPolicy {
             }
             if let asked = application.nextRetryDelay, asked.milliseconds > 0 { delay = asked.milliseconds }
         case .serverFailureInfo(let server) where server.nonRetryable: return .never(.nonRetryableFailure)
+        case .timeoutFailureInfo(let timeout)
+        where nonRetryableErrorTypes.contains("TemporalTimeout:" + timeout.timeoutType.name):
+            return .never(.nonRetryableFailure)
         default: break
         }
         if maximumAttempts > 0, attempt >= maximumAttempts { return .never(.maximumAttemptsReached) }

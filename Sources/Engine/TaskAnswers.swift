@@ -112,9 +112,9 @@ extension Execution {
             scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
             currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),
             startedTime: Temporal.Timestamp(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
-            scheduleToCloseTimeout: scheduled.scheduleToCloseTimeout,
-            startToCloseTimeout: scheduled.startToCloseTimeout,
-            heartbeatTimeout: scheduled.heartbeatTimeout, retryPolicy: scheduled.retryPolicy,
-            priority: scheduled.priority)
+            scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
+            startToCloseTimeout: activity.attributes.startToCloseTimeout,
+            heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
+            priority: activity.attributes.priority)
     }
 }

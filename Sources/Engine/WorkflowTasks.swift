@@ -202,7 +202,7 @@ extension Execution {
         guard isRunning else { return .completed(next: nil, activities: []) }
         rejectUnansweredUpdates(of: task, &change)
         let hasNews = flushBufferedEvents(change)
-        if hasNews || outcome.needsWorkflowTask || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
+        if hasNews || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
         if hasUpdates(after: task.startedIndex) { scheduleWorkflowTask(&change, isSpeculative: true) }
         let activities = startEagerly(outcome.eagerActivities, identity: request.identity, &change)
         return .completed(next: startNext(for: request, &change), activities: activities)

@@ -528,9 +528,13 @@ extension ExecutionCommand.PauseActivity: ProtobufMapped {
 extension ExecutionCommand {
     public struct UnpauseActivity: Equatable, Sendable {
         public var request: Temporal.UnpauseActivityExecutionRequest
+        public var resetsAttempts: Bool
+        public var resetsHeartbeat: Bool
 
-        public init(request: Temporal.UnpauseActivityExecutionRequest) {
+        public init(request: Temporal.UnpauseActivityExecutionRequest, resetsAttempts: Bool = false, resetsHeartbeat: Bool = false) {
             self.request = request
+            self.resetsAttempts = resetsAttempts
+            self.resetsHeartbeat = resetsHeartbeat
         }
     }
 }
@@ -541,11 +545,15 @@ extension ExecutionCommand.UnpauseActivity: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            request: try FieldReader.messageOrBlank(raw.pointee.request))
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            resetsAttempts: raw.pointee.resets_attempts != 0,
+            resetsHeartbeat: raw.pointee.resets_heartbeat != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.request = writer.present(self.request)
+        raw.pointee.resets_attempts = self.resetsAttempts ? 1 : 0
+        raw.pointee.resets_heartbeat = self.resetsHeartbeat ? 1 : 0
     }
 }
 
@@ -1792,10 +1800,12 @@ public struct PendingActivity: ComparedByEncoding {
     public var endedMilliseconds: Int64
     /// No attempt begins.
     public var pause: ActivityPause?
-    /// The attempt that is under way is followed by the first one.
+    /// The attempt that is under way counts as the first one.
     public var isReset: Bool
+    /// The next attempt begins without heartbeat details.
+    public var clearsHeartbeat: Bool
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false) {
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false) {
         self.scheduledEventID = scheduledEventID
         self.attributes = attributes
         self.attempt = attempt
@@ -1813,6 +1823,7 @@ public struct PendingActivity: ComparedByEncoding {
         self.endedMilliseconds = endedMilliseconds
         self.pause = pause
         self.isReset = isReset
+        self.clearsHeartbeat = clearsHeartbeat
     }
 }
 
@@ -1847,7 +1858,8 @@ extension PendingActivity: ProtobufMessage {
             cancelRequestedEventID: raw.pointee.cancel_requested_event_id,
             endedMilliseconds: raw.pointee.ended_milliseconds,
             pause: try FieldReader.message(raw.pointee.pause),
-            isReset: raw.pointee.reset != 0)
+            isReset: raw.pointee.reset != 0,
+            clearsHeartbeat: raw.pointee.clears_heartbeat != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1868,6 +1880,7 @@ extension PendingActivity: ProtobufMessage {
         raw.pointee.ended_milliseconds = self.endedMilliseconds
         raw.pointee.pause = writer.message(self.pause)
         raw.pointee.reset = self.isReset ? 1 : 0
+        raw.pointee.clears_heartbeat = self.clearsHeartbeat ? 1 : 0
     }
 }
 

@@ -4006,12 +4006,16 @@ extension Temporal {
         public var execution: Temporal.WorkflowExecution?
         public var identity: String
         public var activity: Activity?
+        public var resetAttempts: Bool
+        public var resetHeartbeat: Bool
 
-        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activity: Activity? = nil) {
+        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activity: Activity? = nil, resetAttempts: Bool = false, resetHeartbeat: Bool = false) {
             self.namespace = namespace
             self.execution = execution
             self.identity = identity
             self.activity = activity
+            self.resetAttempts = resetAttempts
+            self.resetHeartbeat = resetHeartbeat
         }
     }
 }
@@ -4042,7 +4046,9 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.UnpauseActivityRequest.namespace"),
             execution: try FieldReader.message(raw.pointee.execution),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UnpauseActivityRequest.identity"),
-            activity: try Activity.load(raw))
+            activity: try Activity.load(raw),
+            resetAttempts: raw.pointee.reset_attempts != 0,
+            resetHeartbeat: raw.pointee.reset_heartbeat != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -4050,6 +4056,8 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
         raw.pointee.execution = writer.message(self.execution)
         raw.pointee.identity = writer.text(self.identity)
         self.activity?.store(in: raw, writer)
+        raw.pointee.reset_attempts = self.resetAttempts ? 1 : 0
+        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
     }
 }
 

@@ -32,10 +32,12 @@ final class ActivityControlTests: XCTestCase {
         bench.end(bench.takeActivity(), .failed, failure: .init(message: "no"))
         bench.pass(1_000)
         let token = bench.takeActivity()
-        bench.apply(.resetActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
+        bench.apply(.resetActivity(.init(request: .init(workflowID: "w", activityID: "a", resetHeartbeat: true))))
+        bench.apply(.heartbeat(.init(target: ActivityTarget(token: token), details: [1])))
         bench.end(token, .failed, failure: .init(message: "no"))
-        bench.pass(0)
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 1)
+        bench.pass(1_000)
+        XCTAssertEqual(bench.run.state.activities[0].attempt, 2, "the second attempt has counted as the first")
+        XCTAssertEqual(bench.run.state.activities[0].heartbeatDetails, [])
         XCTAssertTrue(bench.run.state.activities[0].isQueued)
     }
 
@@ -62,5 +64,31 @@ final class ActivityControlTests: XCTestCase {
         guard case .options(let original) = change([], restore: true) else { return XCTFail("not restored") }
         XCTAssertEqual(original.startToCloseTimeout.milliseconds, 10_000)
         guard case .refused(.invalid) = change(["colour"]) else { return XCTFail("what is a colour?") }
+    }
+
+    func test_aPauseDoesNotFailTheActivity() {
+        bench.start()
+        bench.complete(bench.take(), .activity("a", close: 20_000, retry: .init(maximumAttempts: 1)))
+        let token = bench.takeActivity()
+        pause()
+        bench.end(token, .failed, failure: .init(message: "paused"))
+        bench.pass(100_000)
+        XCTAssertEqual(bench.events.last, "activityTaskScheduled")
+    }
+
+    func test_changedOptionsReachTheAttemptThatWaits() {
+        bench.start()
+        bench.complete(bench.take(), .activity("a", retry: .init(initialInterval: .init(seconds: 30))))
+        bench.end(bench.takeActivity(), .failed, failure: .init(message: "no"))
+        let options = Temporal.ActivityOptions(
+            startToCloseTimeout: .init(seconds: 99), retryPolicy: .init(initialInterval: .init(seconds: 1)))
+        bench.apply(
+            .activityOptions(
+                .init(
+                    request: .init(
+                        workflowID: "w", activityID: "a", activityOptions: options,
+                        updateMask: .init(paths: ["start_to_close_timeout", "retry_policy.initial_interval"])))))
+        bench.pass(1_000)
+        XCTAssertEqual(bench.run.activityTaskAnswer(bench.takeActivity())?.startToCloseTimeout?.seconds, 99)
     }
 }

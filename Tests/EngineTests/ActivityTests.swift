@@ -56,7 +56,7 @@ final class ActivityTests: XCTestCase {
     }
 
     func test_aResetBeginsTheAttemptsAgainOnlyIfThePolicyAllowsARetry() {
-        for (attemptCountMax, open) in [(1, []), (2, [1])] as [(Int32, [Int32])] {
+        for (attemptCountMax, open) in [(1, []), (2, [2])] as [(Int32, [Int32])] {
             let bench = Bench()
             bench.start()
             bench.complete(bench.take(), .activity(retry: .init(maximumAttempts: attemptCountMax)))
@@ -173,5 +173,25 @@ final class ActivityTests: XCTestCase {
         let target = ActivityTarget(workflowID: "w", activityID: "a")
         XCTAssertEqual(bench.apply(.endActivity(.init(target: target, content: [1]))), .done)
         XCTAssertTrue(bench.run.state.activities.isEmpty)
+    }
+
+    func test_aTimeoutThatThePolicyExcludesIsNotRetried() {
+        let bench = Bench()
+        bench.start()
+        bench.complete(bench.take(), .activity(retry: .init(nonRetryableErrorTypes: ["TemporalTimeout:StartToClose"])))
+        _ = bench.takeActivity()
+        bench.pass(10_000)
+        XCTAssertEqual(bench.events.suffix(2), ["activityTaskTimedOut", "workflowTaskScheduled"])
+    }
+
+    func test_aFailureThatIsRepeatedByIDUsesUpOneAttempt() {
+        let bench = Bench()
+        bench.start()
+        bench.complete(bench.take(), .activity("a"))
+        _ = bench.takeActivity()
+        for _ in 1...2 {
+            bench.apply(.endActivity(.init(target: .init(workflowID: "w", activityID: "a"), outcome: .failed)))
+        }
+        XCTAssertEqual(bench.run.state.activities.map(\.attempt), [2])
     }
 }

@@ -329,10 +329,12 @@ struct  Raftoral__Engine__UnpauseActivity
 {
   ProtobufCMessage base;
   Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *request;
+  protobuf_c_boolean resets_attempts;
+  protobuf_c_boolean resets_heartbeat;
 };
 #define RAFTORAL__ENGINE__UNPAUSE_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__unpause_activity__descriptor) \
-    , NULL }
+    , NULL, 0, 0 }
 
 
 struct  Raftoral__Engine__ResetActivity
@@ -921,13 +923,17 @@ struct  Raftoral__Engine__PendingActivity
    */
   Raftoral__Engine__ActivityPause *pause;
   /*
-   * the attempt that is under way is followed by the first one
+   * the attempt that is under way counts as the first one
    */
   protobuf_c_boolean reset;
+  /*
+   * the next attempt begins without heartbeat details
+   */
+  protobuf_c_boolean clears_heartbeat;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause

@@ -1376,6 +1376,8 @@ struct  Temporal__Api__Workflowservice__V1__UnpauseActivityRequest
   char *namespace_;
   Temporal__Api__Common__V1__WorkflowExecution *execution;
   char *identity;
+  protobuf_c_boolean reset_attempts;
+  protobuf_c_boolean reset_heartbeat;
   Temporal__Api__Workflowservice__V1__UnpauseActivityRequest__ActivityCase activity_case;
   union {
     char *id;
@@ -1385,7 +1387,7 @@ struct  Temporal__Api__Workflowservice__V1__UnpauseActivityRequest
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__unpause_activity_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__UnpauseActivityResponse

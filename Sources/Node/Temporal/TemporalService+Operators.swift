@@ -77,7 +77,10 @@ extension TemporalService {
             case nil: false
             }
         } command: { run, id in
-            .unpauseActivity(.init(request: .init(workflowID: run.workflowID, activityID: id, runID: run.runID)))
+            .unpauseActivity(
+                .init(
+                    request: .init(workflowID: run.workflowID, activityID: id, runID: run.runID),
+                    resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat))
         } response: { _ in
             Temporal.UnpauseActivityResponse()
         }

@@ -12,8 +12,13 @@ extension Execution {
     ) throws(ExecutionRejection) {
         let request = asked.request ?? Temporal.Request()
         let updateID = request.meta?.updateID ?? ""
-        if state.updates.contains(where: { $0.updateID == updateID }) { return }
+        if state.updates.contains(where: { $0.updateID == updateID && (isRunning || $0.acceptedEventID > 0) }) {
+            return
+        }
         guard isRunning else { throw .notFound("workflow execution already completed") }
+        if isTaskFailing {
+            throw .precondition("Unable to perform workflow execution update due to Workflow Task in failed state.")
+        }
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
             state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
@@ -153,9 +158,7 @@ public enum UpdateStage: Equatable, Sendable {
 
 extension Execution {
     public func stage(ofUpdate updateID: String) -> UpdateStage {
-        guard let update = state.updates.first(where: { $0.updateID == updateID }) else {
-            return isRunning ? .unknown : .unseen
-        }
+        guard let update = state.updates.first(where: { $0.updateID == updateID }) else { return .unknown }
         if update.completedEventID > 0 {
             guard
                 case .workflowExecutionUpdateCompletedEventAttributes(let end)? =

@@ -23,6 +23,9 @@ extension Execution {
         return task.startedMilliseconds + workflowTaskTimeout + extra
     }
 
+    /// Queries and updates are refused instead of waiting for a worker whose code fails again and again.
+    public var isTaskFailing: Bool { state.workflowTask.map { $0.attempt >= 3 } ?? false }
+
     // MARK: - Scheduling
 
     /// Has a worker look at the history, unless one is about to.
@@ -168,7 +171,7 @@ extension Execution {
         }
         restoreTimers(that: request.commands.compactMap(\.cancelledTimerID), change)
         if request.commands.last?.isClosing == true,
-            !state.bufferedEvents.isEmpty || hasUpdates(after: task.startedIndex),
+            !state.bufferedEvents.isEmpty,
             !change.injectedBugs.closesOverUnseenEvents
         {
             fail(task, .unhandledCommand, serverFailure("UnhandledCommand"), identity: request.identity, &change)
@@ -298,7 +301,7 @@ extension Execution {
         _ task: PendingWorkflowTask, _ change: inout Change,
         _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
     ) {
-        if !task.isTransient { append(event(storeEvents(of: task, change)), change) }
+        if task.attempt == 1 { append(event(storeEvents(of: task, change)), change) }
         state.workflowTask = nil
         // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
         if state.sticky != nil { state.sticky = nil } else { state.nextAttempt = task.attempt + 1 }

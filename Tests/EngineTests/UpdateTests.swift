@@ -101,7 +101,7 @@ final class UpdateTests: XCTestCase {
         let token = bench.take(sticky: true)
         update("u")
         XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: true)?.messages, [])
-        XCTAssertEqual(bench.complete(token, .done), .refused(.invalid("UnhandledCommand")))
+        bench.complete(token)
         let next = bench.take()
         XCTAssertEqual(bench.run.workflowTaskAnswer(next, hasCache: false)?.messages.count, 1)
     }
@@ -180,5 +180,22 @@ final class UpdateTests: XCTestCase {
             bench.complete(token, messages: [acceptance("u"), response("u")])
             XCTAssertEqual(bench.events.last, "workflowExecutionUpdateCompleted")
         }
+    }
+
+    func test_anUpdateThatNoWorkerHasSeenDoesNotKeepItsRunFromEnding() {
+        bench.signal("s")
+        let token = bench.take()
+        update("u")
+        bench.complete(token, .done)
+        XCTAssertEqual(bench.run.stage(ofUpdate: "u"), .unseen)
+        XCTAssertEqual(update("u"), .refused(.notFound("workflow execution already completed")))
+    }
+
+    func test_aFailingHandlerShowsInTheHistoryAndFurtherUpdatesAreRefused() {
+        update("u")
+        bench.fail(bench.take())
+        XCTAssertEqual(bench.events.suffix(2), ["workflowTaskFailed", "workflowTaskScheduled"])
+        bench.fail(bench.take())
+        guard case .refused(.precondition) = update("next") else { return XCTFail("its caller would wait") }
     }
 }

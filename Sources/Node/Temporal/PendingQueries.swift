@@ -5,7 +5,7 @@ import RaftoralTransport
 
 /// Questions of clients about the state of runs, which workers answer. They live on the leader and are stored nowhere.
 ///
-/// A question waits until no workflow task is pending, so that the worker has seen every event before it.
+/// A question waits until the first workflow task is done and none is pending, so that the worker has seen every event before it.
 final class PendingQueries {
     private final class Query {
         let run: Execution
@@ -68,8 +68,24 @@ final class PendingQueries {
     func dispatch(_ number: UInt64) {
         guard let query = queries[number], query.askedAt == 0 else { return }
         let run = run(of: query)
-        guard run.state.workflowTask == nil else { return }
+        if let reason = obstacle(to: query, run) {
+            remove(number)?.call.fail(.failedPrecondition, reason)
+            return
+        }
+        guard run.state.workflowTask == nil, run.state.previousStartedEventID > 0 else { return }
         dispatcher.add(.query(number), to: dispatcher.workflowQueue(of: run))
+    }
+
+    /// Why no worker can answer in time, in Temporal's words.
+    private func obstacle(to query: Query, _ run: Execution) -> String? {
+        if run.isTaskFailing { return "Unable to query workflow due to Workflow Task in failed state." }
+        guard run.state.previousStartedEventID == 0 else { return nil }
+        guard run.isRunning else { return "Workflow execution closed before WorkflowTaskStarted event" }
+        let clock = node.environment.clock
+        guard let deadline = query.call.deadline else { return nil }
+        let leftMilliseconds = Int64((deadline - min(deadline, clock.now)) / 1_000_000)
+        return run.state.firstTaskMilliseconds > clock.wallMilliseconds + leftMilliseconds
+            ? "Workflow task is not scheduled yet." : nil
     }
 
     /// False: nobody waits for an answer any more, or not now.

@@ -92,10 +92,10 @@ extension TemporalService {
     // MARK: - Waiting
 
     /// - Parameter again: called when the run knows nothing of the update: it was rejected before anybody waited here, or the run
-    ///   has ended over it.
+    ///   has ended over it and another run can take it.
     private func awaitUpdate(
         _ updateID: String, of index: LogIndex, orForgotten forgotten: Execution? = nil, until wanted: Stage,
-        within duration: Nanoseconds? = Self.longPoll, _ call: any ServiceCall,
+        within duration: Nanoseconds? = Self.longPoll, mayStart: Bool = false, _ call: any ServiceCall,
         _ response: @escaping StageAnswer, again: @escaping () -> Void
     ) {
         guard !call.isCancelled else { return }
@@ -114,9 +114,8 @@ extension TemporalService {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
             case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
-            case .unseen where run.state.status != .continuedAsNew:
-                call.fail(.notFound, "workflow execution already completed")
-            // The next run of the chain may take it.
+            case .unseen where !mayStart && !isContinued(run):
+                call.fail(.notFound, "workflow update was aborted by closing workflow")
             case .unseen, .unknown: again()
             case .accepted, .admitted: return false
             }
@@ -145,6 +144,12 @@ extension TemporalService {
         }
     }
 
+    /// Whether another run of its chain has followed it.
+    private func isContinued(_ run: Execution) -> Bool {
+        let newest = group.executions?.run(workflowID: run.request.workflowID)
+        return newest !== run && newest?.state.firstRunID == run.state.firstRunID
+    }
+
     // MARK: - A start with an update
 
     func executeMultiOperation(_ call: any ServiceCall, _ request: Temporal.ExecuteMultiOperationRequest) {
@@ -166,7 +171,8 @@ extension TemporalService {
             guard let result = succeeded(result, call), case .started(let run, let runID, let isNew, _) = result else {
                 return
             }
-            awaitUpdate(update.updateID, of: run, until: update.wantedStage, call) { run, stage, outcome in
+            awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: true, call) {
+                run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: .running, firstExecutionRunID: run.state.firstRunID)
                 return Temporal.ExecuteMultiOperationResponse(responses: [

@@ -13,6 +13,12 @@ void   temporal__api__namespace__v1__namespace_info__capabilities__init
   static const Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT;
   *message = init_value;
 }
+void   temporal__api__namespace__v1__namespace_info__limits__init
+                     (Temporal__Api__Namespace__V1__NamespaceInfo__Limits         *message)
+{
+  static const Temporal__Api__Namespace__V1__NamespaceInfo__Limits init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__LIMITS__INIT;
+  *message = init_value;
+}
 void   temporal__api__namespace__v1__namespace_info__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo         *message)
 {
@@ -180,7 +186,58 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__capabilities__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__limits__field_descriptors[2] =
+{
+  {
+    "blob_size_limit_error",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Limits, blob_size_limit_error),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "memo_size_limit_error",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Limits, memo_size_limit_error),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__namespace__v1__namespace_info__limits__field_indices_by_name[] = {
+  0,   /* field[0] = blob_size_limit_error */
+  1,   /* field[1] = memo_size_limit_error */
+};
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__limits__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__limits__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.namespace.v1.NamespaceInfo.Limits",
+  "Limits",
+  "Temporal__Api__Namespace__V1__NamespaceInfo__Limits",
+  "temporal.api.namespace.v1",
+  sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Limits),
+  2,
+  temporal__api__namespace__v1__namespace_info__limits__field_descriptors,
+  temporal__api__namespace__v1__namespace_info__limits__field_indices_by_name,
+  1,  temporal__api__namespace__v1__namespace_info__limits__number_ranges,
+  (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__limits__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[6] =
 {
   {
     "name",
@@ -242,11 +299,24 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "limits",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, limits),
+    &temporal__api__namespace__v1__namespace_info__limits__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__field_indices_by_name[] = {
   4,   /* field[4] = capabilities */
   2,   /* field[2] = description */
   3,   /* field[3] = id */
+  5,   /* field[5] = limits */
   0,   /* field[0] = name */
   1,   /* field[1] = state */
 };
@@ -254,7 +324,7 @@ static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__num
 {
   { 1, 0 },
   { 6, 3 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__descriptor =
 {
@@ -264,7 +334,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   "Temporal__Api__Namespace__V1__NamespaceInfo",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo),
-  5,
+  6,
   temporal__api__namespace__v1__namespace_info__field_descriptors,
   temporal__api__namespace__v1__namespace_info__field_indices_by_name,
   2,  temporal__api__namespace__v1__namespace_info__number_ranges,

@@ -138,6 +138,10 @@ extension Execution {
         _ heartbeat: ExecutionCommand.Heartbeat, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let place = try activity(heartbeat.target)
+        guard fits(heartbeat.details, activityAt: place) else {
+            fail(activityAt: place, "Heartbeat details exceed size limit.", &change)
+            return .heartbeat(isCancelRequested: true)
+        }
         state.activities[place].heartbeatDetails = heartbeat.details
         state.activities[place].heartbeatMilliseconds = change.now
         return .heartbeat(
@@ -150,6 +154,12 @@ extension Execution {
     ) throws(ExecutionRejection) -> ExecutionResult {
         // A failure that is reported twice must not use up the next attempt.
         let place = try activity(end.target, mayWait: end.outcome == .completed)
+        guard end.content.count <= Validation.payloadByteCountMax else {
+            fail(
+                activityAt: place, "\(end.outcome == .completed ? "Complete result" : "Failure") exceeds size limit.",
+                &change)
+            return .done
+        }
         let activity = state.activities[place]
         switch end.outcome {
         case .completed:
@@ -171,7 +181,9 @@ extension Execution {
                         scheduledEventID: activity.scheduledEventID, identity: end.identity)),
                 &change)
         case .failed, .unrecognized:
-            if !end.heartbeatDetails.isEmpty { state.activities[place].heartbeatDetails = end.heartbeatDetails }
+            if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, activityAt: place) {
+                state.activities[place].heartbeatDetails = end.heartbeatDetails
+            }
             let retryState = retry(activityAt: place, after: end.content, change)
             guard retryState != .inProgress else { break }
             close(
@@ -183,6 +195,22 @@ extension Execution {
                 &change)
         }
         return .done
+    }
+
+    /// The next attempt gets heartbeat details in one answer with the input.
+    private func fits(_ details: [UInt8], activityAt place: Int) -> Bool {
+        let id = state.activities[place].scheduledEventID
+        let left = Validation.answerByteCountMax - history.slice(from: id, through: id).count
+        return details.count <= min(left, Validation.payloadByteCountMax)
+    }
+
+    /// Without a retry, which would do the work again and end in the same way.
+    private func fail(activityAt place: Int, _ reason: String, _ change: inout Change) {
+        let failure = Temporal.Failure(message: reason, failureInfo: .serverFailureInfo(.init(nonRetryable: true)))
+        let failed = Temporal.ActivityTaskFailedEventAttributes(
+            failure: failure.encoded(), scheduledEventID: state.activities[place].scheduledEventID,
+            identity: state.activities[place].identity, retryState: .nonRetryableFailure)
+        close(activityAt: place, .activityTaskFailedEventAttributes(failed), &change)
     }
 
     /// The activity is over. Its start gets its place in the history now.

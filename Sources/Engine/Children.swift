@@ -13,9 +13,6 @@ extension Execution {
         guard !child.workflowID.isEmpty, child.workflowType?.name.isEmpty == false else {
             return CommandProblem(cause: .badStartChildExecutionAttributes, reason: "the child has no id or no type")
         }
-        guard child.cronSchedule.isEmpty || CronSchedule(child.cronSchedule) != nil else {
-            return CommandProblem(cause: .badStartChildExecutionAttributes, reason: "Invalid CronSchedule.")
-        }
         guard openCount < Self.openChildCountMax else {
             return CommandProblem(
                 cause: .pendingChildWorkflowsLimitExceeded,
@@ -156,5 +153,17 @@ extension Execution {
                     initiatedEventID: initiatedID))
         default: return nil
         }
+    }
+}
+
+extension Temporal.StartChildWorkflowExecutionCommandAttributes {
+    /// The same start as a client asks for it.
+    var request: Temporal.StartWorkflowExecutionRequest {
+        .init(
+            workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue, input: input,
+            workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
+            workflowTaskTimeout: workflowTaskTimeout, workflowIDReusePolicy: workflowIDReusePolicy,
+            retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo, searchAttributes: searchAttributes,
+            header: header, priority: priority)
     }
 }

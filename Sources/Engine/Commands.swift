@@ -21,11 +21,14 @@ extension Execution {
         var timers = Set(state.timers.map(\.timerID))
         var activities = Set(state.activities.map(\.attributes.activityID))
         var childCount = state.children.count
+        var messageCount = state.outbox.count
         for (position, command) in commands.enumerated() {
             if command.isClosing, position < commands.count - 1 {
                 return CommandProblem(
                     cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
             }
+            // Swift workflows have limits of their own.
+            if !isFunction, let problem = Validation.command(command) { return problem }
             switch command.attributes {
             case .scheduleActivityTaskCommandAttributes(let activity):
                 if let problem = problem(in: activity, among: activities) { return problem }
@@ -59,9 +62,11 @@ extension Execution {
                 if let problem = problem(in: child, openCount: childCount) { return problem }
                 childCount += 1
             case .signalExternalWorkflowExecutionCommandAttributes(let signal):
-                if let problem = problem(in: signal) { return problem }
+                if let problem = problem(in: signal, openCount: messageCount) { return problem }
+                messageCount += 1
             case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
-                if let problem = problem(in: cancel) { return problem }
+                if let problem = problem(in: cancel, openCount: messageCount) { return problem }
+                messageCount += 1
             case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
                 return CommandProblem(cause: .badRecordMarkerAttributes, reason: "the marker has no name")
             case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:
@@ -73,7 +78,25 @@ extension Execution {
             default: break
             }
         }
-        return nil
+        return problem(inUpsertsOf: commands)
+    }
+
+    /// The memo and the search attributes must not grow beyond what a list can show.
+    private func problem(inUpsertsOf commands: [Temporal.Command]) -> CommandProblem? {
+        var after: ExecutionState?
+        for command in commands {
+            switch command.attributes {
+            case .upsertWorkflowSearchAttributesCommandAttributes(let upsert):
+                if after == nil { after = state }
+                after?.merge(upsert.searchAttributes?.indexedFields ?? [:])
+            case .modifyWorkflowPropertiesCommandAttributes(let modify):
+                if after == nil { after = state }
+                after?.merge(memo: modify.upsertedMemo?.fields ?? [:])
+            default: continue
+            }
+        }
+        guard let reason = Validation.payload(after?.request.listedByteCount ?? 0, "Memo") else { return nil }
+        return CommandProblem(cause: .badModifyWorkflowPropertiesAttributes, reason: reason)
     }
 
     /// One that is under way, or whose end the worker has not seen yet.

@@ -84,15 +84,10 @@ extension ExecutionMachine {
         // After a reset nobody says any more which function it is.
         let needsFunction = keepsFunctions && child.taskQueue?.name == Execution.functionQueue
         if needsFunction, message.function == nil { return refuse(.unspecified) }
-        let request = Temporal.StartWorkflowExecutionRequest(
-            workflowID: child.workflowID, workflowType: child.workflowType, taskQueue: child.taskQueue,
-            input: child.input, workflowExecutionTimeout: child.workflowExecutionTimeout,
-            workflowRunTimeout: child.workflowRunTimeout, workflowTaskTimeout: child.workflowTaskTimeout,
-            requestID: "\(parent.state.runID)/\(message.initiatedEventID)",
-            workflowIDReusePolicy: child.workflowIDReusePolicy, retryPolicy: child.retryPolicy,
-            cronSchedule: child.cronSchedule, memo: child.memo, searchAttributes: child.searchAttributes,
-            header: child.header, userMetadata: message.userMetadata,
-            priority: child.priority.isEmpty ? parent.request.priority : child.priority)
+        var request = child.request
+        request.requestID = "\(parent.state.runID)/\(message.initiatedEventID)"
+        request.userMetadata = message.userMetadata
+        if request.priority.isEmpty { request.priority = parent.request.priority }
         let relation = ParentExecution(
             run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
             root: parent.root)

@@ -223,9 +223,18 @@ public final class Execution {
 
 extension Temporal.StartWorkflowExecutionRequest {
     fileprivate var byteCount: Int {
-        var count = workflowID.utf8.count + (workflowType?.name.utf8.count ?? 0) + input.count + header.count
+        let names = workflowID.utf8.count + (workflowType?.name.utf8.count ?? 0)
+        return names + input.count + header.count + listedByteCount + userMetadata.count
+    }
+
+    /// Of the memo and the search attributes, which lists show.
+    var listedByteCount: Int {
+        var count = 0
         for (key, value) in memo?.fields ?? [:] { count += key.utf8.count + value.count }
-        for (key, value) in searchAttributes?.indexedFields ?? [:] { count += key.utf8.count + value.data.count + 40 }
-        return count + userMetadata.count
+        for (key, value) in searchAttributes?.indexedFields ?? [:] {
+            count +=
+                key.utf8.count + value.data.count + value.metadata.reduce(0) { $0 + $1.key.utf8.count + $1.value.count }
+        }
+        return count
     }
 }

@@ -5,28 +5,32 @@ extension Execution {
     /// Of messages to other runs that have not been delivered yet.
     static let outgoingCountMax = 2_000
 
-    func problem(in signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes) -> CommandProblem? {
+    func problem(in signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, openCount: Int)
+        -> CommandProblem?
+    {
         guard signal.execution?.workflowID.isEmpty == false, !signal.signalName.isEmpty else {
             return CommandProblem(
                 cause: .badSignalWorkflowExecutionAttributes, reason: "the signal has no name or no workflow id")
         }
-        guard state.outbox.count < Self.outgoingCountMax else {
+        guard openCount < Self.outgoingCountMax else {
             return CommandProblem(
-                cause: .pendingSignalsLimitExceeded, reason: "\(state.outbox.count) messages to other workflows wait")
+                cause: .pendingSignalsLimitExceeded, reason: "\(openCount) messages to other workflows wait")
         }
         return nil
     }
 
-    func problem(in cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes) -> CommandProblem? {
+    func problem(in cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, openCount: Int)
+        -> CommandProblem?
+    {
         guard !cancel.workflowID.isEmpty else {
             return CommandProblem(
                 cause: .badRequestCancelExternalWorkflowExecutionAttributes,
                 reason: "the request to cancel has no workflow id")
         }
-        guard state.outbox.count < Self.outgoingCountMax else {
+        guard openCount < Self.outgoingCountMax else {
             return CommandProblem(
                 cause: .pendingRequestCancelLimitExceeded,
-                reason: "\(state.outbox.count) messages to other workflows wait")
+                reason: "\(openCount) messages to other workflows wait")
         }
         return nil
     }

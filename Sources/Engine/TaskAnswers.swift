@@ -10,10 +10,11 @@ extension Execution {
     /// A page of the history from `first` on, with the events of the pending task that are not stored yet. `next` is nil after
     /// the last one.
     public func page(
-        from first: Int64, countMax: Int = pageEventCountMax, storedOnly: Bool = false
+        from first: Int64, countMax: Int = pageEventCountMax, storedOnly: Bool = false, beside otherByteCount: Int = 0
     ) -> (events: [UInt8], next: Int64?) {
         let first = max(1, first)
-        let last = history.pageEnd(from: first, countMax: countMax, byteCountMax: Self.pageByteCountMax)
+        let byteCountMax = min(Self.pageByteCountMax, Validation.answerByteCountMax - otherByteCount)
+        let last = history.pageEnd(from: first, countMax: countMax, byteCountMax: byteCountMax)
         var bytes = Array(history.slice(from: first, through: last))
         guard last >= history.count else { return (bytes, last + 1) }
         for event in storedOnly ? [] : unstoredTaskEvents where event.eventID >= first {
@@ -68,7 +69,8 @@ extension Execution {
             task.scheduledEventID == token.scheduledEventID
         else { return nil }
         let first = hasCache ? state.previousStartedEventID + 1 : 1
-        let page = page(from: first)
+        let messages = updateMessages(for: task)
+        let page = page(from: first, beside: messages.reduce(0) { $0 + ($1.body?.value.count ?? 0) })
         return Temporal.PollWorkflowTaskQueueResponse(
             taskToken: token.encoded(), workflowExecution: execution, workflowType: request.workflowType,
             previousStartedEventID: state.previousStartedEventID, startedEventID: visibleEventCount,
@@ -77,14 +79,14 @@ extension Execution {
             workflowExecutionTaskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
             scheduledTime: Temporal.Timestamp(milliseconds: task.scheduledMilliseconds),
             startedTime: Temporal.Timestamp(milliseconds: task.startedMilliseconds), queries: queries,
-            messages: updateMessages(for: task))
+            messages: messages)
     }
 
     /// For a worker that is only asked for the state of the run, as it is after the last workflow task.
     public func queryTaskAnswer(
         token: [UInt8], query: [UInt8], hasCache: Bool
     ) -> Temporal.PollWorkflowTaskQueueResponse {
-        let page: (events: [UInt8], next: Int64?) = hasCache ? ([], nil) : page(from: 1)
+        let page: (events: [UInt8], next: Int64?) = hasCache ? ([], nil) : page(from: 1, beside: query.count)
         return Temporal.PollWorkflowTaskQueueResponse(
             taskToken: token, workflowExecution: execution, workflowType: request.workflowType,
             previousStartedEventID: state.previousStartedEventID, attempt: 1, history: page.events,

@@ -30,6 +30,11 @@ extension Execution {
         guard state.updates.count < Self.updateCountMax else {
             throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
         }
+        // The waiting updates travel with the first event, at least.
+        let waiting = state.updates.reduce(request.input.count) { $0 + ($1.request?.input.count ?? 0) }
+        guard isFunction || waiting + history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax else {
+            throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
+        }
         state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
         if isFunction { return try accept(request, updateID, &change) }
         endBackoff(change)

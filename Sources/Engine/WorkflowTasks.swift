@@ -6,7 +6,7 @@ extension Execution {
     static let workflowTaskTimeoutDefault: Int64 = 10_000
     static let workflowTaskTimeoutMax: Int64 = 120_000
 
-    var workflowTaskTimeout: Int64 {
+    public var workflowTaskTimeout: Int64 {
         let runTimeout = shorter(
             request.workflowRunTimeout.milliseconds, request.workflowExecutionTimeout.milliseconds)
         return Self.workflowTaskTimeout(request.workflowTaskTimeout.milliseconds, runTimeout: runTimeout)

@@ -13,13 +13,15 @@ extension Temporal {
         public var description: String
         public var id: String
         public var capabilities: Temporal.NamespaceInfo.Capabilities?
+        public var limits: Temporal.NamespaceInfo.Limits?
 
-        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil) {
+        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil) {
             self.name = name
             self.state = state
             self.description = description
             self.id = id
             self.capabilities = capabilities
+            self.limits = limits
         }
     }
 }
@@ -43,7 +45,8 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
             description: try FieldReader.text(raw.pointee.description, "temporal.api.namespace.v1.NamespaceInfo.description"),
             id: try FieldReader.text(raw.pointee.id, "temporal.api.namespace.v1.NamespaceInfo.id"),
-            capabilities: try FieldReader.message(raw.pointee.capabilities))
+            capabilities: try FieldReader.message(raw.pointee.capabilities),
+            limits: try FieldReader.message(raw.pointee.limits))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -52,6 +55,7 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
         raw.pointee.description = writer.text(self.description)
         raw.pointee.id = writer.text(self.id)
         raw.pointee.capabilities = writer.message(self.capabilities)
+        raw.pointee.limits = writer.message(self.limits)
     }
 }
 
@@ -88,6 +92,35 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.sync_update = self.syncUpdate ? 1 : 0
         raw.pointee.async_update = self.asyncUpdate ? 1 : 0
         raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
+    }
+}
+
+extension Temporal.NamespaceInfo {
+    /// Workers fail a task themselves that has a larger payload.
+    public struct Limits: Equatable, Sendable {
+        public var blobSizeLimitError: Int64
+        public var memoSizeLimitError: Int64
+
+        public init(blobSizeLimitError: Int64 = 0, memoSizeLimitError: Int64 = 0) {
+            self.blobSizeLimitError = blobSizeLimitError
+            self.memoSizeLimitError = memoSizeLimitError
+        }
+    }
+}
+
+extension Temporal.NamespaceInfo.Limits: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Namespace__V1__NamespaceInfo__Limits
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__namespace__v1__namespace_info__limits__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            blobSizeLimitError: raw.pointee.blob_size_limit_error,
+            memoSizeLimitError: raw.pointee.memo_size_limit_error)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.blob_size_limit_error = self.blobSizeLimitError
+        raw.pointee.memo_size_limit_error = self.memoSizeLimitError
     }
 }
 

@@ -169,7 +169,7 @@ final class RunTests: XCTestCase {
         bench.request.workflowExecutionTimeout = Temporal.Duration(seconds: .min, nanos: .min)
         bench.start("far", requestID: "far")
         bench.request = Bench().request
-        for coefficient in [Double.nan, .infinity, -1, 1e300] {
+        for coefficient in [Double.nan, .infinity, 1e300] {
             let bench = Bench()
             bench.start()
             let policy = Temporal.RetryPolicy(

@@ -19,6 +19,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Temporal__Api__Namespace__V1__NamespaceInfo Temporal__Api__Namespace__V1__NamespaceInfo;
 typedef struct Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities;
+typedef struct Temporal__Api__Namespace__V1__NamespaceInfo__Limits Temporal__Api__Namespace__V1__NamespaceInfo__Limits;
 typedef struct Temporal__Api__Namespace__V1__NamespaceConfig Temporal__Api__Namespace__V1__NamespaceConfig;
 
 
@@ -40,6 +41,20 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
     , 0, 0, 0, 0 }
 
 
+/*
+ * Workers fail a task themselves that has a larger payload.
+ */
+struct  Temporal__Api__Namespace__V1__NamespaceInfo__Limits
+{
+  ProtobufCMessage base;
+  int64_t blob_size_limit_error;
+  int64_t memo_size_limit_error;
+};
+#define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__LIMITS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__limits__descriptor) \
+    , 0, 0 }
+
+
 struct  Temporal__Api__Namespace__V1__NamespaceInfo
 {
   ProtobufCMessage base;
@@ -48,10 +63,11 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo
   char *description;
   char *id;
   Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities *capabilities;
+  Temporal__Api__Namespace__V1__NamespaceInfo__Limits *limits;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__descriptor) \
-    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL }
 
 
 struct  Temporal__Api__Namespace__V1__NamespaceConfig
@@ -69,6 +85,9 @@ struct  Temporal__Api__Namespace__V1__NamespaceConfig
 /* Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities methods */
 void   temporal__api__namespace__v1__namespace_info__capabilities__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities         *message);
+/* Temporal__Api__Namespace__V1__NamespaceInfo__Limits methods */
+void   temporal__api__namespace__v1__namespace_info__limits__init
+                     (Temporal__Api__Namespace__V1__NamespaceInfo__Limits         *message);
 /* Temporal__Api__Namespace__V1__NamespaceInfo methods */
 void   temporal__api__namespace__v1__namespace_info__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo         *message);
@@ -112,6 +131,9 @@ void   temporal__api__namespace__v1__namespace_config__free_unpacked
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities_Closure)
                  (const Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Limits_Closure)
+                 (const Temporal__Api__Namespace__V1__NamespaceInfo__Limits *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo_Closure)
                  (const Temporal__Api__Namespace__V1__NamespaceInfo *message,
                   void *closure_data);
@@ -126,6 +148,7 @@ typedef void (*Temporal__Api__Namespace__V1__NamespaceConfig_Closure)
 
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__limits__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config__descriptor;
 
 PROTOBUF_C__END_DECLS

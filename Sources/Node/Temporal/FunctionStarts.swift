@@ -12,6 +12,10 @@ extension TemporalService {
                 "Swift workflows of this cluster are in their former format: run 'raftoral cluster upgrade'")
             return nil
         }
+        guard start.request.workflowID.utf8.count <= node.limits.workflow.identifierByteCountMax else {
+            call.fail(.invalidArgument, "WorkflowId length exceeds limit.")
+            return nil
+        }
         let type = start.request.workflowType?.name ?? ""
         let function = function(type, call)
         guard function.version > 0 else {

@@ -40,6 +40,17 @@ extension Execution {
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority)
     }
 
+    /// Heartbeat details and failures are left out once they would make the answer too large.
+    private var describedActivities: [Temporal.PendingActivityInfo] {
+        var left = Validation.payloadByteCountMax
+        return state.activities.map { activity in
+            var info = activity.info
+            left -= info.heartbeatDetails.count + info.lastFailure.count
+            if left < 0 { (info.heartbeatDetails, info.lastFailure) = ([], []) }
+            return info
+        }
+    }
+
     fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
         let runTimeout = request.workflowRunTimeout.milliseconds
@@ -48,14 +59,14 @@ extension Execution {
                 taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
                 workflowExecutionTimeout: request.workflowExecutionTimeout ?? Temporal.Duration(),
                 workflowRunTimeout: Temporal.Duration(milliseconds: runTimeout == 0 ? executionTimeout : runTimeout),
-                defaultWorkflowTaskTimeout: request.workflowTaskTimeout ?? Temporal.Duration(milliseconds: 10_000),
+                defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
                 userMetadata: request.userMetadata),
-            workflowExecutionInfo: info, pendingActivities: state.activities.map(\.info),
+            workflowExecutionInfo: info, pendingActivities: describedActivities,
             pendingChildren: state.children.map(\.info),
             pendingWorkflowTask: state.workflowTask?.info,
             workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo(
                 executionExpirationTime: executionTimeout == 0
-                    ? nil : Temporal.Timestamp(milliseconds: state.startedMilliseconds + executionTimeout),
+                    ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
                 runExpirationTime: state.expiresMilliseconds == 0
                     ? nil : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
                 cancelRequested: state.isCancelRequested,
@@ -77,10 +88,12 @@ extension PendingActivity {
                 : pause != nil
                     ? (isStarted ? .pauseRequested : .paused)
                     : isStarted ? .started : .scheduled,
-            heartbeatDetails: heartbeatDetails, lastHeartbeatTime: isStarted ? time(heartbeatMilliseconds) : nil,
+            heartbeatDetails: heartbeatDetails,
+            lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
+                ? nil : time(heartbeatMilliseconds),
             lastStartedTime: isStarted ? time(startedMilliseconds) : nil, attempt: attempt,
             maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
-            scheduledTime: isStarted ? nil : time(attemptMilliseconds),
+            scheduledTime: time(attemptMilliseconds),
             expirationTime: close == 0 ? nil : time(scheduledMilliseconds + close), lastFailure: lastFailure,
             lastWorkerIdentity: identity, lastAttemptCompleteTime: time(endedMilliseconds),
             nextAttemptScheduleTime: isQueued || pause != nil ? nil : time(attemptMilliseconds), paused: pause != nil,

@@ -7,6 +7,8 @@ import RaftoralWorkflow
 // Lists of runs, newest first: those of SDK workers and those of functions inside nodes.
 extension TemporalService {
     private static let pageSizeMax = 1_000
+    /// A page ends with the run that exceeds this.
+    private static let pageByteCount = 1 << 20
     /// So many runs are looked at before others have their turn on the loop.
     private static let sliceCount = 5_000
     /// So many for one page of a list: whoever finds little continues from there.
@@ -20,7 +22,7 @@ extension TemporalService {
             let runs = NewestRuns(
                 machine, group.workflowMachine, below: request.nextPageToken.isEmpty ? nil : position?.run)
             var found: [Temporal.WorkflowExecutionInfo] = []
-            var visitedCount = 0
+            var (visitedCount, byteCount) = (0, 0)
             func respond(next: LogIndex?) {
                 call.respond(
                     Temporal.ListWorkflowExecutionsResponse(
@@ -28,9 +30,13 @@ extension TemporalService {
             }
             visit(runs, call) { run in
                 let info = run.info
-                if filter.matches(info) { found.append(info) }
+                if filter.matches(info) {
+                    found.append(info)
+                    byteCount += info.encoded().count
+                }
                 visitedCount += 1
-                let isFull = found.count >= limit || visitedCount >= Self.visitCountMax
+                let isFull =
+                    found.count >= limit || byteCount > Self.pageByteCount || visitedCount >= Self.visitCountMax
                 if isFull { respond(next: run.index) }
                 return !isFull
             } end: {

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralTemporalMessages
 import RaftoralTransport
 
@@ -39,7 +40,10 @@ extension TemporalService {
                 name: Self.namespace, state: .registered, description: "All workflows of this cluster.",
                 id: node.clusterID,
                 capabilities: Temporal.NamespaceInfo.Capabilities(
-                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true)),
+                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true),
+                limits: .init(
+                    blobSizeLimitError: Int64(Validation.payloadByteCountMax),
+                    memoSizeLimitError: Int64(Validation.payloadByteCountMax))),
             config: Temporal.NamespaceConfig(
                 workflowExecutionRetentionTtl: Temporal.Duration(), historyArchivalState: .disabled,
                 visibilityArchivalState: .disabled),

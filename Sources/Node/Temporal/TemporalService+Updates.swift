@@ -30,10 +30,10 @@ extension TemporalService {
         }
         var meta = update.meta ?? Temporal.Meta()
         if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
-        guard meta.updateID.utf8.count <= node.limits.workflow.identifierByteCountMax else {
-            call.fail(.invalidArgument, "UpdateId length exceeds limit.")
-            return nil
-        }
+        let names =
+            Validation.name(meta.updateID, "UpdateId") ?? Validation.name(meta.identity, "Identity")
+            ?? Validation.name(update.requestID, "RequestId")
+        guard accept(unless: names ?? Validation.payload(update.input.count), call) else { return nil }
         update.meta = meta
         request.request = update
         return request
@@ -158,6 +158,11 @@ extension TemporalService {
             case .updateWorkflow(let update)? = request.operations[1].operation
         else { return call.fail(.invalidArgument, "Operations have to be [Start, Update].") }
         guard let start = checked(start, call), let update = checked(update, call) else { return }
+        guard start.cronSchedule.isEmpty, start.workflowStartDelay.milliseconds == 0 else {
+            return call.fail(
+                .invalidArgument,
+                start.cronSchedule.isEmpty ? "WorkflowStartDelay is not supported." : "CronSchedule is not allowed.")
+        }
         startAndUpdate(call, start, update)
     }
 

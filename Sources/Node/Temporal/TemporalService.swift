@@ -33,6 +33,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         return false
     }
 
+    /// False: the call has failed with the problem.
+    func accept(unless problem: String?, _ call: any ServiceCall) -> Bool {
+        if let problem { call.fail(.invalidArgument, problem) }
+        return problem == nil
+    }
+
     /// Proposes the command and answers with what `response` makes of its result.
     func execute(
         _ command: ExecutionCommand, for call: any ServiceCall,
@@ -101,8 +107,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         _ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest
     ) {
         guard check(request.namespace, call), let start = checked(request.start, call) else { return }
-        guard !request.signalName.isEmpty else {
-            return call.fail(.invalidArgument, "SignalName is not set on request.")
+        guard accept(unless: Validation.signal(request.signal), call) else { return }
+        guard request.workflowIDConflictPolicy != .fail else {
+            return call.fail(
+                .invalidArgument,
+                "Invalid WorkflowIDConflictPolicy: WORKFLOW_ID_CONFLICT_POLICY_FAIL is not supported for this operation."
+            )
         }
         execute(.init(runID: node.makeRunID(), request: start, signal: request.signal), for: call) { result in
             guard case .started(let index, let runID, let isNew, _) = result else { return nil }
@@ -116,28 +126,8 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func checked(
         _ request: Temporal.StartWorkflowExecutionRequest, _ call: any ServiceCall
     ) -> Temporal.StartWorkflowExecutionRequest? {
-        func refuse(_ reason: String) -> Temporal.StartWorkflowExecutionRequest? {
-            call.fail(.invalidArgument, reason)
-            return nil
-        }
+        guard accept(unless: Validation.start(request), call) else { return nil }
         var request = request
-        if request.workflowID.isEmpty { return refuse("WorkflowId is not set on request.") }
-        if request.workflowType?.name.isEmpty ?? true { return refuse("WorkflowType is not set on request.") }
-        if request.taskQueue?.name.isEmpty ?? true { return refuse("Missing TaskQueue.") }
-        if request.workflowID.utf8.count > node.limits.workflow.identifierByteCountMax {
-            return refuse("WorkflowId length exceeds limit.")
-        }
-        if !request.cronSchedule.isEmpty {
-            guard CronSchedule(request.cronSchedule) != nil else {
-                return refuse("Invalid CronSchedule: it has 5 fields, in UTC, or is one like @daily or @every 90s.")
-            }
-            if request.workflowStartDelay.milliseconds > 0 {
-                return refuse("CronSchedule and WorkflowStartDelay may not be used together.")
-            }
-        }
-        if request.workflowIDReusePolicy == .terminateIfRunning, request.workflowIDConflictPolicy != .unspecified {
-            return refuse("Invalid WorkflowIDReusePolicy: cannot be used together with a WorkflowIDConflictPolicy.")
-        }
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         return request
     }
@@ -146,9 +136,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
 
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard check(request.namespace, call) else { return }
-        guard !request.signalName.isEmpty else {
-            return call.fail(.invalidArgument, "SignalName is not set on request.")
-        }
+        guard accept(unless: Validation.signal(request), call) else { return }
         execute(.signal(.init(request: request)), for: call) { _ in Temporal.SignalWorkflowExecutionResponse() }
     }
 
@@ -171,6 +159,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func queryWorkflow(_ call: any ServiceCall, _ request: Temporal.QueryWorkflowRequest) {
         guard check(request.namespace, call) else { return }
         guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
+        guard accept(unless: Validation.payload(query.queryArgs.count), call) else { return }
         guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
             return node.forwardToLeader(call, TemporalWorkflowServicePath.queryWorkflow, request.encoded(), in: group)
         }

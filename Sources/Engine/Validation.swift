@@ -1,0 +1,140 @@
+import RaftoralTemporalMessages
+
+/// The bounds of what clients and workers of Temporal's API send. Each check returns what is wrong, or nil. Where programs
+/// know Temporal's words for it, the text has them.
+public enum Validation {
+    /// Of an input, a result, a failure or a memo.
+    public static let payloadByteCountMax = 2 << 20
+    /// Of an id, a type, or the name of a queue, a signal or a marker.
+    static let nameByteCountMax = 1_000
+    /// Of all payloads in one answer. The rest of gRPC's 4 MiB is for its other fields.
+    public static let answerByteCountMax = (4 << 20) - (64 << 10)
+
+    public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {
+        byteCount > payloadByteCountMax ? "\(field) size exceeds limit." : nil
+    }
+
+    public static func name(_ text: String?, _ field: String) -> String? {
+        (text?.utf8.count ?? 0) > nameByteCountMax ? "\(field) length exceeds limit." : nil
+    }
+
+    static func duration(_ span: Temporal.Duration?, _ field: String) -> String? {
+        guard let span, span.seconds < 0 || span.nanos < 0 else { return nil }
+        return "invalid \(field): negative duration"
+    }
+
+    static func policy(_ policy: Temporal.RetryPolicy?) -> String? {
+        guard let policy, policy.maximumAttempts != 1 else { return nil }
+        if policy.maximumAttempts < 0 { return "MaximumAttempts cannot be negative on retry policy." }
+        if policy.backoffCoefficient != 0, policy.backoffCoefficient < 1 {
+            return "BackoffCoefficient cannot be less than 1 on retry policy."
+        }
+        if policy.maximumInterval.milliseconds > 0,
+            policy.maximumInterval.milliseconds < policy.initialInterval.milliseconds
+        {
+            return "MaximumInterval cannot be less than InitialInterval on retry policy."
+        }
+        return duration(policy.initialInterval, "InitialInterval")
+            ?? duration(policy.maximumInterval, "MaximumInterval")
+    }
+
+    // MARK: - Calls
+
+    public static func start(_ start: Temporal.StartWorkflowExecutionRequest) -> String? {
+        if start.workflowID.isEmpty { return "WorkflowId is not set on request." }
+        if start.workflowType?.name.isEmpty ?? true { return "WorkflowType is not set on request." }
+        if start.taskQueue?.name.isEmpty ?? true { return "Missing TaskQueue." }
+        if !start.cronSchedule.isEmpty, start.workflowStartDelay.milliseconds > 0 {
+            return "CronSchedule and WorkflowStartDelay may not be used together."
+        }
+        let (reuse, conflict) = (start.workflowIDReusePolicy, start.workflowIDConflictPolicy)
+        if reuse == .terminateIfRunning, conflict != .unspecified {
+            return
+                "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_TERMINATE_IF_RUNNING cannot be used together with a WorkflowIDConflictPolicy"
+        }
+        if reuse == .rejectDuplicate, conflict == .terminateExisting {
+            return
+                "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
+                + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
+        }
+        return name(start.requestID, "RequestId") ?? run(start)
+    }
+
+    public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
+        if signal.signalName.isEmpty { return "SignalName is not set on request." }
+        return name(signal.signalName, "SignalName") ?? name(signal.requestID, "RequestId")
+            ?? payload(signal.input.count)
+    }
+
+    /// What holds for every new run: that of a start, a child, or continue-as-new.
+    private static func run(_ run: Temporal.StartWorkflowExecutionRequest) -> String? {
+        if !run.cronSchedule.isEmpty, CronSchedule(run.cronSchedule) == nil {
+            return
+                "Invalid CronSchedule: it has 5 fields that name a possible time in UTC, or is one like @daily or @every 90s."
+        }
+        let names =
+            name(run.workflowID, "WorkflowId") ?? name(run.workflowType?.name, "WorkflowType")
+            ?? name(run.taskQueue?.name, "TaskQueue")
+        let timeouts =
+            duration(run.workflowExecutionTimeout, "WorkflowExecutionTimeout") ?? duration(
+                run.workflowRunTimeout, "WorkflowRunTimeout")
+            ?? duration(run.workflowTaskTimeout, "WorkflowTaskTimeout")
+        let waits = duration(run.workflowStartDelay, "WorkflowStartDelay") ?? policy(run.retryPolicy)
+        let sizes = payload(run.input.count) ?? payload(run.listedByteCount, "Memo")
+        return names ?? timeouts ?? waits ?? sizes
+    }
+
+    // MARK: - Commands
+
+    /// What is wrong with the command, whatever the state of its run.
+    static func command(_ command: Temporal.Command) -> CommandProblem? {
+        func bad(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String?) -> CommandProblem? {
+            reason.map { CommandProblem(cause: cause, reason: $0) }
+        }
+        return switch command.attributes {
+        case .scheduleActivityTaskCommandAttributes(let asked): bad(.badScheduleActivityAttributes, activity(asked))
+        case .startTimerCommandAttributes(let timer):
+            bad(
+                .badStartTimerAttributes,
+                name(timer.timerID, "TimerId") ?? duration(timer.startToFireTimeout, "StartToFireTimeout"))
+        case .startChildWorkflowExecutionCommandAttributes(let child):
+            bad(.badStartChildExecutionAttributes, run(child.request))
+        case .continueAsNewWorkflowExecutionCommandAttributes(let next):
+            bad(
+                .badContinueAsNewAttributes,
+                run(
+                    .init(
+                        workflowType: next.workflowType, taskQueue: next.taskQueue, input: next.input,
+                        workflowRunTimeout: next.workflowRunTimeout, workflowTaskTimeout: next.workflowTaskTimeout,
+                        retryPolicy: next.retryPolicy, cronSchedule: next.cronSchedule, memo: next.memo,
+                        searchAttributes: next.searchAttributes, workflowStartDelay: next.backoffStartInterval)))
+        case .signalExternalWorkflowExecutionCommandAttributes(let signal):
+            bad(
+                .badSignalWorkflowExecutionAttributes,
+                name(signal.execution?.workflowID, "WorkflowId") ?? payload(signal.input.count))
+        case .recordMarkerCommandAttributes(let marker):
+            bad(
+                .badRecordMarkerAttributes,
+                name(marker.markerName, "MarkerName") ?? payload(marker.details.values.reduce(0) { $0 + $1.count }))
+        case .completeWorkflowExecutionCommandAttributes(let end):
+            bad(.badCompleteWorkflowExecutionAttributes, payload(end.result.count, "Result"))
+        case .failWorkflowExecutionCommandAttributes(let end):
+            bad(.badFailWorkflowExecutionAttributes, payload(end.failure.count, "Failure"))
+        default: nil
+        }
+    }
+
+    private static func activity(_ asked: Temporal.ScheduleActivityTaskCommandAttributes) -> String? {
+        let names =
+            name(asked.activityID, "ActivityId") ?? name(asked.activityType?.name, "ActivityType")
+            ?? name(asked.taskQueue?.name, "TaskQueue")
+        let schedule =
+            duration(asked.scheduleToCloseTimeout, "ScheduleToCloseTimeout")
+            ?? duration(asked.scheduleToStartTimeout, "ScheduleToStartTimeout")
+        let attempt =
+            duration(asked.startToCloseTimeout, "StartToCloseTimeout")
+            ?? duration(asked.heartbeatTimeout, "HeartbeatTimeout")
+        if let reason = names ?? schedule ?? attempt { return reason }
+        return policy(asked.retryPolicy) ?? payload(asked.input.count)
+    }
+}

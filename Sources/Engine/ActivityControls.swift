@@ -56,6 +56,8 @@ extension Execution {
         guard state.activities[place].startedIndex == 0, state.activities[place].pause == nil else { return }
         state.activities[place].attemptMilliseconds = change.now
         state.activities[place].isQueued = true
+        // Its time may have run out during a pause.
+        if advance(activityAt: place, &change) { return }
         change.effects.append(
             .activityQueued(id.index, scheduledEventID: state.activities[place].scheduledEventID))
     }

@@ -15,7 +15,9 @@ extension ExecutionMachine {
         let base = chain[0]
         let finishID = request.workflowTaskFinishEventID
         guard let point = ResetPoint(before: finishID, in: base.history) else {
-            throw .invalid("event \(finishID) of run \(base.state.runID) does not end a workflow task")
+            throw .invalid(
+                "event \(finishID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
+            )
         }
         try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
         var restored = base.restored(before: finishID, reset, change)

@@ -13,17 +13,19 @@ extension ExecutionMachine {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if let signal = start.signal, last.state.signalRequestIDs.contains(signal.requestID) {
-                return .started(
-                    last.id.index, runID: last.state.runID, isNew: last.request.requestID == request.requestID)
+                return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
-            if !request.requestID.isEmpty, last.request.requestID == request.requestID {
+            let isFirstRun = last.state.runID == last.state.firstRunID
+            // A first run that is open knows all its signals, so this one is new.
+            let hasNewSignal = start.signal?.requestID.isEmpty == false && isFirstRun && last.isRunning
+            if !request.requestID.isEmpty, last.request.requestID == request.requestID, !hasNewSignal {
                 try admit(start.update, to: last, &change)
                 let eager = last.state.workflowTask.flatMap {
                     $0.startedIndex == last.id.index ? last.token(of: $0) : nil
                 }
                 return .started(
                     last.id.index, runID: last.state.runID, isNew: true,
-                    task: request.requestEagerExecution && last.state.runID == last.state.firstRunID ? eager : nil)
+                    task: request.requestEagerExecution && isFirstRun ? eager : nil)
             }
             if last.isRunning {
                 if let result = try meet(last, start, &change) { return result }

@@ -74,6 +74,9 @@ final class ActivityControlTests: XCTestCase {
         bench.end(token, .failed, failure: .init(message: "paused"))
         bench.pass(100_000)
         XCTAssertEqual(bench.events.last, "activityTaskScheduled")
+        bench.apply(.unpauseActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
+        XCTAssertEqual(
+            bench.events.suffix(2), ["activityTaskTimedOut", "workflowTaskScheduled"], "no attempt begins too late")
     }
 
     func test_changedOptionsReachTheAttemptThatWaits() {

@@ -74,4 +74,10 @@ final class ChainTests: XCTestCase {
                         workflowExecution: .init(workflowID: "w", runID: "run-1"), firstExecutionRunID: "run-1"))))
         XCTAssertEqual(bench.run.state.status, .terminated)
     }
+
+    func test_aSignalWithStartMayHaveTheRequestIDOfTheStart() {
+        bench.start(requestID: "same")
+        for _ in 1...2 { bench.start(signal: .init(signalName: "s", requestID: "same")) }
+        XCTAssertEqual(bench.events.count { $0 == "workflowExecutionSignaled" }, 1)
+    }
 }

@@ -179,7 +179,8 @@ extension TemporalService {
             awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: true, call) {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
-                    runID: runID, started: isNew, status: .running, firstExecutionRunID: run.state.firstRunID)
+                    runID: runID, started: isNew, status: isNew ? .running : run.state.status,
+                    firstExecutionRunID: run.state.firstRunID)
                 return Temporal.ExecuteMultiOperationResponse(responses: [
                     .init(response: .startWorkflow(started)),
                     .init(response: .updateWorkflow(run.response(update.updateID, stage, outcome))),

@@ -36,7 +36,9 @@ build: deps ## build the raftoral program (release)
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product raftoral)
 
 # The packages of the example worker are installed with the processor time that the build leaves.
-cluster: deps ## run NODES local nodes, workflows on them, and show their status
+# The Swift packages are fetched while Debian's are installed; if that fails, the build tries again and says why.
+cluster: ## run NODES local nodes, workflows on them, and show their status
+	@$(if $(PROGRAMS),,swift package resolve >/dev/null 2>&1 &) scripts/deps.sh && wait
 	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
 	@$(MAKE) --no-print-directory build
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT)

@@ -236,31 +236,7 @@ public final class Node {
         completion answer: @escaping PendingProposals.Completion
     ) {
         let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
-        if phase != .running, phase != .draining { return completion(.failure(.shuttingDown)) }
-        guard payload.count <= limits.node.commandByteCountMax else {
-            // Appended, it could never be replicated, and nothing behind it either.
-            return completion(
-                .failure(
-                    .tooLarge(
-                        "the command has \(payload.count) bytes; at most \(limits.node.commandByteCountMax) are allowed"
-                    ))
-            )
-        }
-        if let refusal = fullDiskRefusal(of: group) { return completion(.failure(refusal)) }
-        guard group.proposals.count < limits.node.pendingProposalCountMax,
-            group.proposals.byteCount + payload.count <= limits.node.pendingProposalByteCountMax
-        else {
-            return completion(
-                .failure(.overloaded("node \(id) has \(group.proposals.count) commands waiting: try again later")))
-        }
-        guard group.proposals.distance(to: nextSequence) < group.recognisedProposalCount else {
-            return completion(
-                .failure(.overloaded("node \(id) waits for the fate of an older command: try again later")))
-        }
-        guard !group.isAheadOfStore else {
-            return completion(
-                .failure(.overloaded("node \(id) waits for its disk to take what was applied: try again later")))
-        }
+        if let error = obstacle(toProposing: payload, to: group) { return completion(.failure(error)) }
         let sequence = nextSequence
         nextSequence += 1
         let origin = ProposalID(node: id, incarnation: incarnation, sequence: sequence)
@@ -269,6 +245,28 @@ public final class Node {
             sequence, ProposalEnvelope.encode(payload: payload, origin: origin), command, expires: expires,
             completion: completion)
         requestTurn()
+    }
+
+    /// A function of its own, because the compiler copies `propose` for each caller.
+    @inline(never)
+    private func obstacle(toProposing payload: [UInt8], to group: RaftGroup) -> CommandError? {
+        if phase != .running, phase != .draining { return .shuttingDown }
+        guard payload.count <= limits.node.commandByteCountMax else {
+            // Appended, it could never be replicated, and nothing behind it either.
+            return .tooLarge(
+                "the command has \(payload.count) bytes; at most \(limits.node.commandByteCountMax) are allowed")
+        }
+        if let refusal = fullDiskRefusal(of: group) { return refusal }
+        guard group.proposals.count < limits.node.pendingProposalCountMax,
+            group.proposals.byteCount + payload.count <= limits.node.pendingProposalByteCountMax
+        else { return .overloaded("node \(id) has \(group.proposals.count) commands waiting: try again later") }
+        guard group.proposals.distance(to: nextSequence) < group.recognisedProposalCount else {
+            return .overloaded("node \(id) waits for the fate of an older command: try again later")
+        }
+        guard !group.isAheadOfStore else {
+            return .overloaded("node \(id) waits for its disk to take what was applied: try again later")
+        }
+        return nil
     }
 
     /// The leader has confirmed them, and this node has no space for what they have to see.

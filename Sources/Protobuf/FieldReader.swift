@@ -10,25 +10,23 @@ public enum FieldReader {
     public static func decode<Value: ProtobufMessage>(
         _ bytes: UnsafeRawBufferPointer
     ) throws(DecodingFailure) -> Value {
-        let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: budget(for: bytes))
+        let (raw, arena) = try unpack(bytes, Value.protobufName) { UnsafeMutableRawPointer(Value.unpack($0, $1)) }
         defer { arena.release() }
+        return try Value(raw: raw.assumingMemoryBound(to: Value.Raw.self))
+    }
+
+    /// The part that is compiled once, and not for each message. The caller releases the arena.
+    @usableFromInline @inline(never)
+    static func unpack(
+        _ bytes: UnsafeRawBufferPointer, _ message: StaticString,
+        by unpack: (UnsafeMutablePointer<ProtobufCAllocator>, UnsafeBufferPointer<UInt8>) -> UnsafeMutableRawPointer?
+    ) throws(DecodingFailure) -> (raw: UnsafeMutableRawPointer, arena: UnsafeMutablePointer<ProtobufArena>) {
+        let budget = CodecLimits.decodingByteCountMin + bytes.count * CodecLimits.decodingByteCountPerInputByte
+        let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: budget)
         var allocator = ProtobufCAllocator(arena)
-        guard let raw = Value.unpack(&allocator, bytes.assumingMemoryBound(to: UInt8.self)) else {
-            throw unreadable(Value.protobufName, bytes, arena)
-        }
-        return try Value(raw: raw)
-    }
-
-    @usableFromInline
-    static func budget(for bytes: UnsafeRawBufferPointer) -> Int {
-        CodecLimits.decodingByteCountMin + bytes.count * CodecLimits.decodingByteCountPerInputByte
-    }
-
-    @usableFromInline
-    static func unreadable(
-        _ message: StaticString, _ bytes: UnsafeRawBufferPointer, _ arena: UnsafeMutablePointer<ProtobufArena>
-    ) -> DecodingFailure {
-        DecodingFailure(
+        if let raw = unpack(&allocator, bytes.assumingMemoryBound(to: UInt8.self)) { return (raw, arena) }
+        defer { arena.release() }
+        throw DecodingFailure(
             message: "\(message)",
             reason: arena.pointee.isBudgetExceeded ? .tooManyFields(byteCount: bytes.count) : .malformed)
     }

@@ -6,16 +6,14 @@ import RaftoralWorkflow
 
 extension GRPCServer {
     /// A unary method with typed messages: a body that is not a `Request` is refused with `INVALID_ARGUMENT`.
+    /// One copy serves all methods.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     func unary<Request: WireMessage>(
         _ path: String, _ type: Request.Type, _ handler: @escaping (UnaryCall, Request) -> Void
     ) {
         unary(path) { call, bytes in
-            do {
-                handler(call, try Request(decoding: bytes))
-            } catch let failure as DecodingFailure {
-                call.fail(GRPCStatus(code: .invalidArgument, message: failure.description))
-            } catch {
-                call.fail(GRPCStatus(code: .internalError, message: "\(error)"))
+            do throws(DecodingFailure) { handler(call, try Request(decoding: bytes)) } catch {
+                call.fail(GRPCStatus(code: .invalidArgument, message: error.description))
             }
         }
     }

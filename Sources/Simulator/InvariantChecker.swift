@@ -345,7 +345,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     func waited(_ run: RunID, since: Nanoseconds, askedMilliseconds asked: Int) {
         let milliseconds = Int((world.now - since) / 1_000_000)
         guard since > guessedTimeAt, milliseconds + 3_000 + asked / 10 < asked else { return }
-        fail("a durable wait lasts", "run \(run) has waited for \(milliseconds) ms of \(asked)")
+        fail("durable waits do not end early", "run \(run) has waited for \(milliseconds) ms of \(asked)")
     }
 
     /// Without the entries after its last one, a new voter counts in majorities and can acknowledge nothing.
@@ -353,7 +353,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
         let last = replica(node, group).durable?.index ?? 0
         if last + 1 < firstIndex {
             fail(
-                "voters can go on from the log",
+                "voters can continue from the log",
                 "group \(group): node \(node) has entries up to \(last), the leader's log begins at \(firstIndex)")
         }
     }

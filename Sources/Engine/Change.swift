@@ -14,6 +14,8 @@ struct Change {
     let injectedBugs: EngineInjectedBugs
     /// What the proposer has found out about the id of a child.
     var former: FormerRun?
+    /// Whether the oldest ended runs leave memory when another one ends.
+    var forgets = true
     var effects: [ExecutionEffect] = []
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []

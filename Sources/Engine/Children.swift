@@ -93,9 +93,11 @@ extension Execution {
             ], &change)
     }
 
-    /// Of a child that is unknown, nothing is to be said: its parent has been reset to a time before it.
+    /// A child that is reset ends twice. Only the first end counts.
     func childEnded(_ end: Temporal.HistoryEvent.Attributes, _ change: inout Change) {
-        guard isRunning, let initiatedID = end.endedChild, place(ofChild: initiatedID) != nil else { return }
+        guard isRunning, let initiatedID = end.endedChild, place(ofChild: initiatedID) != nil,
+            !state.bufferedEvents.contains(where: { $0.attributes?.endedChild == initiatedID })
+        else { return }
         record([end], &change)
     }
 

@@ -44,7 +44,7 @@ extension ExecutionMachine {
         case .signal(let signal): deliver(signal, message, from: sender, &change)
         case .cancel(let cancel): deliver(cancel, message, from: sender, &change)
         case .childEnd(let end):
-            guard let parent = successorByReset(end.run), let attributes = end.event.attributes else { return }
+            guard let parent = runs[end.run], let attributes = end.event.attributes else { return }
             update(parent, &change) { run, change in
                 run.childEnded(attributes, &change)
                 return .done
@@ -54,16 +54,7 @@ extension ExecutionMachine {
         }
     }
 
-    /// A run that has been reset continues under another index.
-    private func successorByReset(_ index: LogIndex) -> Execution? {
-        var run = runs[index]
-        while let next = run?.state.resetRun, next > 0 { run = runs[next] }
-        return run
-    }
-
-    private func isParent(_ run: Execution, of child: Execution) -> Bool {
-        child.state.parent.flatMap { successorByReset($0.run) } === run
-    }
+    private func isParent(_ run: Execution, of child: Execution) -> Bool { child.state.parent?.run == run.id.index }
 
     // MARK: - Children
 

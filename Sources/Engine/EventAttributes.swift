@@ -88,6 +88,19 @@ extension Temporal.HistoryEvent.Attributes {
         }
     }
 
+    /// Of the event that ends a run: the run that follows it.
+    var nextRunID: String? {
+        let id =
+            switch self {
+            case .workflowExecutionCompletedEventAttributes(let end): end.newExecutionRunID
+            case .workflowExecutionFailedEventAttributes(let end): end.newExecutionRunID
+            case .workflowExecutionTimedOutEventAttributes(let end): end.newExecutionRunID
+            case .workflowExecutionContinuedAsNewEventAttributes(let end): end.newExecutionRunID
+            default: ""
+            }
+        return id.isEmpty ? nil : id
+    }
+
     var isEnd: Bool { endedActivity != nil || endedChild != nil }
 
     mutating func setStartedEventID(_ id: Int64) {

@@ -242,7 +242,7 @@ public final class ExecutionMachine {
         runningCount -= 1
         countAsClosed(run)
         change.effects.append(.closed(run.id.index))
-        forgetOldest(&change)
+        if change.forgets { forgetOldest(&change) }
     }
 
     /// Every node forgets the same runs first, also one that has read them from its store.

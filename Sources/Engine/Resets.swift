@@ -7,7 +7,10 @@ extension ExecutionMachine {
         _ reset: ExecutionCommand.Reset, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = reset.request
-        let newest = run(workflowID: request.workflowExecution?.workflowID ?? "")
+        guard let workflowID = request.workflowExecution?.workflowID, !workflowID.isEmpty else {
+            throw .invalid("WorkflowId is not set on request.")
+        }
+        let newest = run(workflowID: workflowID)
         if let newest, !request.requestID.isEmpty, newest.state.resetRequestID == request.requestID {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
@@ -20,10 +23,15 @@ extension ExecutionMachine {
             )
         }
         try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
+        try requireChildren(of: base, before: finishID)
         var restored = base.restored(before: finishID, reset, change)
+        // Its parent may have been reset since.
+        if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
         if runs[base.id.index] != nil {
             update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
+        // The end of a run makes the machine forget others, and children of this one may be among them.
+        change.forgets = false
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
             update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
@@ -67,35 +75,60 @@ extension ExecutionMachine {
         return chain
     }
 
+    // MARK: - Children
+
+    /// The last run of the chain that `child` began, unless the machine has forgotten it.
+    private func lastRun(of child: Temporal.WorkflowExecution) -> Execution? {
+        if let newest = run(workflowID: child.workflowID), newest.state.firstRunID == child.runID { return newest }
+        var last = run(workflowID: child.workflowID, runID: child.runID)
+        while let current = last {
+            if current.state.resetRun > 0 {
+                last = runs[current.state.resetRun]
+            } else if let next = current.history.event(current.history.count)?.attributes?.nextRunID {
+                last = run(workflowID: child.workflowID, runID: next)
+            } else {
+                break
+            }
+        }
+        return last
+    }
+
+    /// A guess at how a child has ended could make its parent do the work again.
+    private func requireChildren(of base: Execution, before finishID: Int64) throws(ExecutionRejection) {
+        var open: [Temporal.ChildWorkflowExecutionStartedEventAttributes] = []
+        for id in 1...base.history.count {
+            let event = base.history.event(id)?.attributes
+            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
+            {
+                open.append(child)
+            }
+            if let ended = event?.endedChild { open.removeAll { $0.initiatedEventID == ended } }
+        }
+        guard let lost = open.compactMap(\.workflowExecution).first(where: { lastRun(of: $0) == nil }) else { return }
+        throw .precondition(
+            "the result of child '\(lost.workflowID)' is no longer in memory: reset a later run, or to an event before the child"
+        )
+    }
+
     /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
     private func report(_ child: PendingChild, to run: Execution, _ change: inout Change) {
-        guard !child.execution.runID.isEmpty else { return }
-        var current = self.run(workflowID: child.execution.workflowID)
-        if current?.state.firstRunID != child.execution.runID {
-            current = self.run(workflowID: child.execution.workflowID, runID: child.execution.runID)
+        guard !child.execution.runID.isEmpty, let last = lastRun(of: child.execution) else { return }
+        if let event = last.history.event(last.history.count)?.attributes,
+            let end = last.childEnd(event, child.initiatedEventID)
+        {
+            return run.record([end], &change)
         }
-        if let current, current.isRunning {
-            update(current, &change) { child, _ in
-                child.state.parent?.run = run.id.index
-                return .done
-            }
-            return
+        update(last, &change) { child, _ in
+            child.state.parent?.run = run.id.index
+            return .done
         }
-        let last = current.flatMap { $0.history.event($0.history.count)?.attributes }
-        let end = last.flatMap { current?.childEnd($0, child.initiatedEventID) }
-        let lost = Temporal.ChildWorkflowExecutionTerminatedEventAttributes(
-            namespace: Execution.namespace, workflowExecution: child.execution,
-            workflowType: Temporal.WorkflowType(name: child.workflowType), initiatedEventID: child.initiatedEventID)
-        run.record([end ?? .childWorkflowExecutionTerminatedEventAttributes(lost)], &change)
     }
 }
 
 extension Execution {
     /// Of the run that has continued this one as new.
     public var continuedRunID: String? {
-        guard case .workflowExecutionContinuedAsNewEventAttributes(let end)? = history.event(history.count)?.attributes
-        else { return nil }
-        return end.newExecutionRunID
+        state.status == .continuedAsNew ? history.event(history.count)?.attributes?.nextRunID : nil
     }
 
     /// What the run was just before event `finishID`. Its timeouts begin again.
@@ -114,10 +147,8 @@ extension Execution {
         return restored
     }
 
-    /// The children and the undelivered messages from before the reset point belong to the new run.
+    /// The undelivered messages from before the reset point belong to the new run.
     fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) -> ExecutionResult {
-        let children = Set(restored.children.map(\.initiatedEventID))
-        state.children.removeAll { children.contains($0.initiatedEventID) }
         for (place, message) in restored.outbox.enumerated() {
             guard let own = state.outbox.firstIndex(where: { $0.initiatedEventID == message.initiatedEventID }) else {
                 continue
@@ -128,14 +159,12 @@ extension Execution {
         return .done
     }
 
-    /// A parent continues to wait when the new run takes the place of its child.
+    /// When the new run takes the place of this one, its parent continues to wait and its children continue to run.
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
     {
-        let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
-        if state.firstRunID == base.state.firstRunID {
-            state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
-        }
-        return result
+        let unsent = state.outbox
+        defer { if state.firstRunID == base.state.firstRunID { state.outbox = unsent } }
+        return terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
     }
 
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {

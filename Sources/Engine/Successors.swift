@@ -74,6 +74,7 @@ extension Execution {
             firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
             chainExpiresMilliseconds: self.state.chainExpiresMilliseconds, attempt: attempt,
             parent: self.state.parent, root: self.state.root, lastCompletionResult: result,
+            resetRequestID: self.state.resetRequestID,
             executionMilliseconds: change.now + delay,
             function: self.state.function?.successor)
         return Successor(

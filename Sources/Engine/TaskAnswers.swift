@@ -26,17 +26,11 @@ extension Execution {
     /// For who waits for a result. Clients that look for the next run only behind a ContinuedAsNew get one, as the original server
     /// does it: the end of this run is not the end of the chain.
     public func closeEvent(followsRuns: Bool) -> [UInt8] {
-        guard !followsRuns, mayBeFollowed, var event = history.event(history.count) else {
+        guard !followsRuns, mayBeFollowed, state.status != .continuedAsNew, var event = history.event(history.count),
+            let next = event.attributes?.nextRunID
+        else {
             return Array(history.slice(from: history.count, through: history.count))
         }
-        let next: String
-        switch event.attributes {
-        case .workflowExecutionCompletedEventAttributes(let end): next = end.newExecutionRunID
-        case .workflowExecutionFailedEventAttributes(let end): next = end.newExecutionRunID
-        case .workflowExecutionTimedOutEventAttributes(let end): next = end.newExecutionRunID
-        default: next = ""
-        }
-        if next.isEmpty { return Array(history.slice(from: history.count, through: history.count)) }
         event.eventType = .workflowExecutionContinuedAsNew
         event.attributes = .workflowExecutionContinuedAsNewEventAttributes(
             Temporal.WorkflowExecutionContinuedAsNewEventAttributes(newExecutionRunID: next))

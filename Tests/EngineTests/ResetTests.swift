@@ -175,4 +175,48 @@ final class ResetTests: XCTestCase {
         reset(to: 4)
         XCTAssertEqual(bench.machine.nextDeadlineMilliseconds, bench.now + 5_000)
     }
+
+    func test_aChildFromAfterTheResetPointDoesNotAnswerForItsReplacement() {
+        bench.start()
+        bench.complete(bench.take(), force: true)
+        bench.complete(bench.take(), .startChild("old"))
+        let oldEventID = bench.run.state.children[0].initiatedEventID
+        reset(to: 4)
+        bench.complete(bench.take(), .startChild("new"))
+        bench.complete(bench.take("old"), .done)
+        XCTAssertEqual(bench.run.state.children.map(\.initiatedEventID), [oldEventID])
+    }
+
+    func test_aChildThatEndsAgainAfterItsResetIsReportedOnce() {
+        bench.start("parent")
+        bench.complete(bench.take("parent"), .startChild("w"))
+        let task = bench.take("parent")
+        bench.complete(bench.take(), .done)
+        reset(to: 4)
+        bench.complete(bench.take(), .done)
+        bench.complete(task)
+        XCTAssertEqual(bench.events("parent").count { $0 == "childWorkflowExecutionCompleted" }, 1)
+    }
+
+    func test_aSecondResetFindsTheResultOfAChildOrIsRefused() {
+        bench.start()
+        bench.complete(bench.take(), .startChild("c"))
+        bench.complete(bench.take())
+        let first = bench.run
+        reset(to: 9)
+        bench.now += 1_000
+        bench.complete(bench.take("c"), .continued)
+        bench.complete(bench.take("c"), .done)
+        bench.start("c")
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: first.execution, workflowTaskFinishEventID: 9)
+        bench.apply(.reset(.init(runID: "second", request: request)))
+        XCTAssertEqual(bench.events.suffix(2), ["childWorkflowExecutionCompleted", "workflowTaskScheduled"])
+        bench.limits.endedCountMax = 1
+        bench.now += 61_000
+        bench.terminate()
+        let stored = ForgottenRun(run: 1, state: first.state.encoded(), history: first.history.bytes)
+        let result = bench.apply(.reset(.init(runID: "third", request: request, forgotten: [stored])))
+        guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
+    }
 }

@@ -95,6 +95,7 @@ public struct CronSchedule: Equatable, Sendable {
         switch kind {
         case .every(let interval):
             let start = start ?? milliseconds
+            if milliseconds < start { return start }
             return start + ((milliseconds - start) / interval + 1) * interval
         case .fields(let minutes, let hours, let days, let months, let weekdays):
             fields = (minutes, hours, days, months, weekdays)

@@ -33,6 +33,11 @@ extension Execution {
     ) -> ExecutionResult {
         guard !state.isCancelRequested else { return .done }
         state.isCancelRequested = true
+        // A Swift workflow that has not begun has nothing to undo.
+        if isFunction, state.firstTaskMilliseconds > change.now {
+            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
+            return .done
+        }
         endBackoff(change)
         record(
             [

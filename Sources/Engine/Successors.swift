@@ -37,6 +37,12 @@ extension ExecutionMachine {
             start.initiator = successor.initiator
             start.continuedFailure = successor.failure
             start.lastCompletionResult = successor.state.lastCompletionResult
+            // No worker could fetch a larger event.
+            var isTooLarge: Bool { start.encoded().count > Validation.answerByteCountMax }
+            if !start.continuedFailure.isEmpty, isTooLarge {
+                start.continuedFailure = Temporal.Failure(message: "Failure exceeds size limit.").encoded()
+            }
+            if !start.lastCompletionResult.isEmpty, isTooLarge { start.lastCompletionResult = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
             run.scheduleWorkflowTask(&change)
             return .done
@@ -121,10 +127,14 @@ extension Execution {
                     retryState: retryState, newExecutionRunID: next?.state.runID ?? "")), &change)
     }
 
+    /// A Swift workflow may end without having noticed its cancellation.
+    private var endsChain: Bool { isFunction && state.isCancelRequested }
+
     /// The next attempt, or the next run of a schedule.
     private func retry(
         after failure: [UInt8], _ change: borrowing Change
     ) -> (next: Successor?, retryState: Temporal.RetryState) {
+        if endsChain { return (nil, .cancelRequested) }
         let scheduled = nextByCron(failure: failure, result: state.lastCompletionResult, change)
         guard let policy = request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
         let decision = policy.nextAttempt(
@@ -137,7 +147,7 @@ extension Execution {
     }
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
-        guard let schedule = CronSchedule(request.cronSchedule),
+        guard !endsChain, let schedule = CronSchedule(request.cronSchedule),
             let next = schedule.next(after: change.now, from: state.executionMilliseconds)
         else { return nil }
         return successor(

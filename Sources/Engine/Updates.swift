@@ -36,8 +36,8 @@ extension Execution {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
         state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
-        if isFunction { return try accept(request, updateID, &change) }
         endBackoff(change)
+        if isFunction { return try accept(request, updateID, &change) }
         // The first task has to stay, whatever becomes of the update.
         scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
     }
@@ -133,15 +133,17 @@ extension Execution {
     }
 
     /// Those that came with the task, and of which the worker says nothing.
-    func rejectUnansweredUpdates(of task: PendingWorkflowTask, _ change: inout Change) {
+    func reject(unanswered updateIDs: [String], _ change: inout Change) {
         let failure = Temporal.Failure(
             message:
                 "Workflow Update is rejected because it wasn't processed by worker. Probably, Workflow Update is not supported by the worker.",
             source: "Server",
             failureInfo: .applicationFailureInfo(
                 Temporal.ApplicationFailureInfo(type: "UnprocessedUpdate", nonRetryable: true)))
-        for update in Array(updates(through: task.startedIndex)) {
-            guard let place = state.updates.firstIndex(where: { $0.updateID == update.updateID }) else { continue }
+        for id in updateIDs {
+            guard let place = state.updates.firstIndex(where: { $0.updateID == id && $0.acceptedEventID == 0 }) else {
+                continue
+            }
             reject(place, failure.encoded(), &change)
         }
     }

@@ -192,6 +192,7 @@ extension Execution {
         state.workflowTask = nil
         state.nextAttempt = 1
         state.sticky = request.stickyQueue
+        let delivered = updates(through: task.startedIndex).map(\.updateID)
         var outcome = CommandOutcome()
         for command in request.commands where isRunning {
             if let message = request.message(of: command) {
@@ -202,8 +203,9 @@ extension Execution {
         }
         nameFunctions(completion.functions)
         for message in request.messagesWithoutCommand { apply(message, &change) }
+        // An update that the worker ignores would end the backoff of one retry or cron run after the other.
+        if isRunning || successor.map({ $0.initiator != .workflow }) == true { reject(unanswered: delivered, &change) }
         guard isRunning else { return .completed(next: nil, activities: []) }
-        rejectUnansweredUpdates(of: task, &change)
         let hasNews = flushBufferedEvents(change)
         if hasNews || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
         if hasUpdates(after: task.startedIndex) { scheduleWorkflowTask(&change, isSpeculative: true) }
@@ -218,7 +220,7 @@ extension Execution {
         state.workflowTask = nil
         state.sticky = request.stickyQueue
         for message in request.messages { apply(message, &change) }
-        rejectUnansweredUpdates(of: task, &change)
+        reject(unanswered: updates(through: task.startedIndex).map(\.updateID), &change)
         if hasUpdates(after: task.startedIndex) { scheduleWorkflowTask(&change, isSpeculative: true) }
         return .completed(
             next: startNext(for: request, &change), activities: [], resetEventID: state.previousStartedEventID)

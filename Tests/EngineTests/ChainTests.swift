@@ -80,4 +80,37 @@ final class ChainTests: XCTestCase {
         for _ in 1...2 { bench.start(signal: .init(signalName: "s", requestID: "same")) }
         XCTAssertEqual(bench.events.count { $0 == "workflowExecutionSignaled" }, 1)
     }
+
+    func test_anUpdateBringsOneCronRunForwardAndKeepsTheSchedule() {
+        bench.request.cronSchedule = "@every 1h"
+        bench.start()
+        bench.apply(
+            .update(
+                .init(
+                    request: .init(
+                        workflowExecution: .init(workflowID: "w"), request: .init(meta: .init(updateID: "u"))))))
+        bench.now += 1_000
+        bench.complete(bench.take(), .done)
+        XCTAssertTrue(bench.effects.contains { if case .updateRejected(1, "u", _) = $0 { true } else { false } })
+        XCTAssertEqual(bench.machine.nextDeadlineMilliseconds, bench.now + 3_599_000)
+    }
+
+    func test_theFirstEventOfACronRunFitsIntoAnAnswer() {
+        let large = [UInt8](repeating: 0, count: 1_500_000)
+        (bench.request.cronSchedule, bench.request.input) = ("@every 1s", large)
+        bench.start()
+        bench.pass(1_000)
+        bench.complete(bench.take(), .completeWorkflowExecutionCommandAttributes(.init(result: large)))
+        bench.pass(1_000)
+        bench.complete(bench.take(), .failWorkflowExecutionCommandAttributes(.init(failure: large)))
+        XCTAssertEqual(bench.run.history.bytes.count / large.count, 2)
+    }
+
+    func test_aSwiftWorkflowThatIsCancelledInItsBackoffNeverBegins() {
+        bench.request.cronSchedule = "@daily"
+        bench.apply(.start(.init(runID: "r", request: bench.request, function: .init(version: 1, owner: 1, epoch: 1))))
+        bench.cancel()
+        XCTAssertEqual(bench.run.function?.status, .cancelled)
+        XCTAssertNil(bench.machine.nextDeadlineMilliseconds)
+    }
 }

@@ -8,7 +8,7 @@ from nodes import PATIENCE
 from temporalio import activity, workflow
 from temporalio.api.common.v1 import WorkflowExecution
 from temporalio.api.workflowservice.v1 import ResetWorkflowExecutionRequest
-from temporalio.client import Client
+from temporalio.client import Client, WithStartWorkflowOperation
 from temporalio.common import WorkflowIDConflictPolicy
 from temporalio.service import RPCError
 from temporalio.worker import Worker
@@ -107,5 +107,19 @@ def test_large_memos_and_heartbeats_break_neither_lists_nor_descriptions(with_wo
         assert [found.id async for found in client.list_workflows()] == ["c", "b", "a", "w"]
         described = (await handle.describe()).raw_description.pending_activities
         assert [found.HasField("heartbeat_details") for found in described] == [True, False, False]
+
+    with_worker(body)
+
+
+def test_an_update_with_start_does_not_start_again_after_its_run_is_terminated(with_worker):
+    async def body(client, _):
+        policy = WorkflowIDConflictPolicy.TERMINATE_EXISTING
+        start = WithStartWorkflowOperation(Counter.run, 0, id="x", task_queue="nobody", id_conflict_policy=policy)
+        update = asyncio.create_task(client.execute_update_with_start_workflow(Counter.add, 1, start_workflow_operation=start))
+        while (await client.count_workflows("WorkflowId = 'x'")).count == 0:
+            await asyncio.sleep(0.01)
+        await client.get_workflow_handle("x").terminate()
+        with pytest.raises(RPCError, match="aborted by closing workflow"):
+            await update
 
     with_worker(body)

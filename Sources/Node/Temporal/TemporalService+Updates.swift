@@ -176,7 +176,8 @@ extension TemporalService {
             guard let result = succeeded(result, call), case .started(let run, let runID, let isNew, _) = result else {
                 return
             }
-            awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: true, call) {
+            // A call starts one run at most: two calls must not terminate each other's runs in turn.
+            awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: !isNew, call) {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: isNew ? .running : run.state.status,

@@ -237,8 +237,12 @@ extension Execution {
         // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
         if activity.isReset { activity.attempt = 1 }
         var decision = activity.nextAttempt(after: failure, now: change.now)
-        // A pause interrupts the attempt. The operator who ends the pause asks for another one.
-        if activity.pause != nil, decision != .never(.nonRetryableFailure) { decision = .after(milliseconds: 0) }
+        // A pause interrupts the attempt. The operator who ends the pause asks for another one, if it may have two.
+        if activity.pause != nil, activity.attributes.retryPolicy?.maximumAttempts != 1,
+            decision != .never(.nonRetryableFailure)
+        {
+            decision = .after(milliseconds: 0)
+        }
         guard case .after(let delay) = decision else { return decision.retryState }
         state.activities[place].attempt = activity.attempt + 1
         if activity.clearsHeartbeat { state.activities[place].heartbeatDetails = [] }

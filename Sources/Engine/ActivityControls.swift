@@ -68,6 +68,7 @@ extension Execution {
         _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let place = try place(ofActivity: request.activityID)
+        let before = state.activities[place].backoff
         if request.restoreOriginal { restoreOptions(place) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
         var attributes = state.activities[place].attributes
@@ -78,12 +79,14 @@ extension Execution {
         }
         guard attributes.scheduleToCloseTimeout.milliseconds > 0 || attributes.startToCloseTimeout.milliseconds > 0
         else { throw .invalid("the activity needs a start-to-close or a schedule-to-close timeout") }
+        if attributes.taskQueue?.name.isEmpty ?? true { throw .invalid("the activity needs a task queue") }
+        if let reason = Validation.activity(attributes) { throw .invalid(reason) }
         attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
         attributes.retryPolicy = attributes.retryPolicy?.filled
         state.activities[place].attributes = attributes
         let activity = state.activities[place]
-        if !activity.isQueued, activity.attempt > 1, let policy = attributes.retryPolicy {
-            let due = activity.endedMilliseconds + policy.delay(after: activity.attempt - 1)
+        if !activity.isQueued, activity.attempt > 1, activity.backoff != before {
+            let due = activity.endedMilliseconds + activity.backoff
             state.activities[place].attemptMilliseconds = max(due, change.now)
         }
         // It may belong to another task queue now.
@@ -104,6 +107,9 @@ extension Execution {
 }
 
 extension PendingActivity {
+    /// Before its attempt, by its policy. A failure may have asked for another wait.
+    fileprivate var backoff: Int64 { attributes.retryPolicy?.delay(after: attempt - 1) ?? 0 }
+
     public var options: Temporal.ActivityOptions {
         Temporal.ActivityOptions(
             taskQueue: attributes.taskQueue, scheduleToCloseTimeout: attributes.scheduleToCloseTimeout,

@@ -124,7 +124,7 @@ public enum Validation {
         }
     }
 
-    private static func activity(_ asked: Temporal.ScheduleActivityTaskCommandAttributes) -> String? {
+    static func activity(_ asked: Temporal.ScheduleActivityTaskCommandAttributes) -> String? {
         let names =
             name(asked.activityID, "ActivityId") ?? name(asked.activityType?.name, "ActivityType")
             ?? name(asked.taskQueue?.name, "TaskQueue")

@@ -68,7 +68,9 @@ final class ActivityControlTests: XCTestCase {
 
     func test_aPauseDoesNotFailTheActivity() {
         bench.start()
-        bench.complete(bench.take(), .activity("a", close: 20_000, retry: .init(maximumAttempts: 1)))
+        bench.complete(bench.take(), .activity("a", close: 20_000, retry: .init(maximumAttempts: 2)))
+        bench.end(bench.takeActivity(), .failed)
+        bench.pass(1_000)
         let token = bench.takeActivity()
         pause()
         bench.end(token, .failed, failure: .init(message: "paused"))
@@ -93,5 +95,27 @@ final class ActivityControlTests: XCTestCase {
                         updateMask: .init(paths: ["start_to_close_timeout", "retry_policy.initial_interval"])))))
         bench.pass(1_000)
         XCTAssertEqual(bench.run.activityTaskAnswer(bench.takeActivity())?.startToCloseTimeout?.seconds, 99)
+    }
+
+    func test_aPauseDoesNotRepeatAnActivityThatMayRunOnlyOnce() {
+        bench.start()
+        bench.complete(bench.take(), .activity("a", retry: .init(maximumAttempts: 1)))
+        let token = bench.takeActivity()
+        pause()
+        bench.end(token, .failed)
+        XCTAssertEqual(bench.events.suffix(2), ["activityTaskFailed", "workflowTaskScheduled"])
+    }
+
+    func test_otherOptionsKeepTheWaitThatAFailureHasAskedFor() {
+        bench.start()
+        bench.complete(bench.take(), .activity("a"))
+        bench.end(
+            bench.takeActivity(), .failed,
+            failure: .init(failureInfo: .applicationFailureInfo(.init(nextRetryDelay: .init(seconds: 60)))))
+        bench.apply(
+            .activityOptions(
+                .init(request: .init(workflowID: "w", activityID: "a", updateMask: .init(paths: ["heartbeat_timeout"])))
+            ))
+        XCTAssertEqual(bench.machine.nextDeadlineMilliseconds, bench.now + 60_000)
     }
 }

@@ -266,10 +266,8 @@ public final class ExecutionMachine {
             guard let run = runs.removeValue(forKey: closed.removeFirst()) else { continue }
             if newest[UTF8Key(run.request.workflowID)] === run { newest[UTF8Key(run.request.workflowID)] = nil }
             runsByID[run.state.runID] = nil
-            if run.function != nil {
-                functionsByRequest[UTF8Key(run.request.requestID)] = nil
-                functionEffects.append(.forgotten(run.id))
-            }
+            if let key = run.requestKey { functionsByRequest[key] = nil }
+            if run.function != nil { functionEffects.append(.forgotten(run.id)) }
             endedCounts[run.state.status.short, default: 0] -= 1
             closedByteCount -= run.byteCount
             byteCount -= run.byteCount
@@ -293,9 +291,7 @@ public final class ExecutionMachine {
         let workflow = UTF8Key(run.request.workflowID)
         if newest[workflow].map({ $0.id < run.id }) ?? true { newest[workflow] = run }
         runsByID[run.state.runID] = run
-        if run.isFunction, !run.request.requestID.isEmpty {
-            functionsByRequest[UTF8Key(run.request.requestID)] = run.id.index
-        }
+        if let key = run.requestKey { functionsByRequest[key] = run.id.index }
         // Nearly always at the end.
         let isLast = order.last.map { $0 < run.id.index } ?? true
         order.insert(run.id.index, at: isLast ? order.count : order.partitioningIndex { $0 > run.id.index })
@@ -460,6 +456,12 @@ extension Temporal.WorkflowExecutionStatus {
 }
 
 extension Execution {
+    /// Of a start by Raftoral's own API, which has no namespace. In Temporal's API several runs may share a request id.
+    fileprivate var requestKey: UTF8Key? {
+        let isOwn = isFunction && state.parent == nil && state.request.namespace.isEmpty
+        return isOwn && !state.request.requestID.isEmpty ? UTF8Key(state.request.requestID) : nil
+    }
+
     fileprivate func endsAfter(_ other: Execution) -> Bool {
         (state.closedIndex, id.index) > (other.state.closedIndex, other.id.index)
     }

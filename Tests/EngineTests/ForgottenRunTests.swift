@@ -61,4 +61,20 @@ final class ForgottenRunTests: XCTestCase {
         forget()
         guard case .started(_, "new", true, _) = start(.allowDuplicate, nil) else { return XCTFail("it may") }
     }
+
+    func test_aSharedRequestIDMeansTheSameAfterAReload() throws {
+        for id in ["stays", "w"] {
+            bench.request.workflowID = id
+            bench.apply(
+                .start(.init(runID: id, request: bench.request, function: .init(version: 1, owner: 1, epoch: 1))))
+        }
+        bench.limits.endedCountMax = 1
+        bench.terminate()
+        bench.now += 61_000
+        bench.start(requestID: "other")
+        bench.terminate()
+        XCTAssertEqual(bench.machine.newestForgotten, 2)
+        let reloaded = try ExecutionMachine(group: .firstWorkflows, bench.machine.takeChanges(isWhole: true).changed)
+        XCTAssertEqual(reloaded.functionsByRequest, bench.machine.functionsByRequest)
+    }
 }

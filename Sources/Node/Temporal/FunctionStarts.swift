@@ -27,6 +27,7 @@ extension TemporalService {
         }
         var start = start
         start.function = function
+        start.request.namespace = Self.namespace
         return start
     }
 

@@ -148,7 +148,7 @@ proto: deps ## generate code from proto/
 
 reference: deps ## the reference of the Swift API, as web pages in .build/reference
 	@RAFTORAL_REFERENCE=1 swift package --scratch-path .build/reference-build --allow-writing-to-directory .build/reference \
-		generate-documentation --target Raftoral --target RaftoralWorkflow --enable-experimental-combined-documentation \
+		generate-documentation --target Raftoral --target RaftoralWorkflow --target RaftoralAccess --enable-experimental-combined-documentation \
 		--output-path .build/reference --transform-for-static-hosting --disable-parameters-and-returns-validation
 	@echo "see them by: python3 -m http.server -d .build/reference, at /documentation"
 

@@ -159,12 +159,15 @@ extension Execution {
         return .done
     }
 
-    /// When the new run takes the place of this one, its parent continues to wait and its children continue to run.
+    /// When the new run takes the place of this one, its parent continues to wait. Only the run that is reset spares its children.
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
     {
-        let unsent = state.outbox
-        defer { if state.firstRunID == base.state.firstRunID { state.outbox = unsent } }
-        return terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
+        if self === base { for place in state.children.indices { state.children[place].parentClosePolicy = .abandon } }
+        let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
+        if state.firstRunID == base.state.firstRunID {
+            state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
+        }
+        return result
     }
 
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {

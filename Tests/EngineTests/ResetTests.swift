@@ -219,4 +219,15 @@ final class ResetTests: XCTestCase {
         let result = bench.apply(.reset(.init(runID: "third", request: request, forgotten: [stored])))
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }
+
+    func test_aLaterRunThatAResetTerminatesClosesItsChildren() {
+        bench.start()
+        let first = bench.run.execution
+        bench.now += 1_000
+        bench.complete(bench.take(), .continued)
+        bench.complete(bench.take(), .startChild("c"))
+        bench.apply(
+            .reset(.init(runID: "reset", request: .init(workflowExecution: first, workflowTaskFinishEventID: 4))))
+        XCTAssertEqual(bench.run("c").state.status, .terminated)
+    }
 }

@@ -367,6 +367,96 @@ void   raftoral__engine__reset_execution__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__reset_piece__init
+                     (Raftoral__Engine__ResetPiece         *message)
+{
+  static const Raftoral__Engine__ResetPiece init_value = RAFTORAL__ENGINE__RESET_PIECE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__reset_piece__get_packed_size
+                     (const Raftoral__Engine__ResetPiece *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__reset_piece__pack
+                     (const Raftoral__Engine__ResetPiece *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__reset_piece__pack_to_buffer
+                     (const Raftoral__Engine__ResetPiece *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ResetPiece *
+       raftoral__engine__reset_piece__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ResetPiece *)
+     protobuf_c_message_unpack (&raftoral__engine__reset_piece__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__reset_piece__free_unpacked
+                     (Raftoral__Engine__ResetPiece *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__reset_piece__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__forgotten_runs__init
+                     (Raftoral__Engine__ForgottenRuns         *message)
+{
+  static const Raftoral__Engine__ForgottenRuns init_value = RAFTORAL__ENGINE__FORGOTTEN_RUNS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__forgotten_runs__get_packed_size
+                     (const Raftoral__Engine__ForgottenRuns *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__forgotten_runs__pack
+                     (const Raftoral__Engine__ForgottenRuns *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__forgotten_runs__pack_to_buffer
+                     (const Raftoral__Engine__ForgottenRuns *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ForgottenRuns *
+       raftoral__engine__forgotten_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ForgottenRuns *)
+     protobuf_c_message_unpack (&raftoral__engine__forgotten_runs__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__forgotten_runs__free_unpacked
+                     (Raftoral__Engine__ForgottenRuns *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__forgotten_runs__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__forgotten_run__init
                      (Raftoral__Engine__ForgottenRun         *message)
 {
@@ -1903,7 +1993,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[23] =
 {
   {
     "start",
@@ -2169,6 +2259,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_piece",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, reset_piece),
+    &raftoral__engine__reset_piece__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -2183,6 +2285,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   20,   /* field[20] = reclaim_task */
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
+  22,   /* field[22] = reset_piece */
   9,   /* field[9] = return_activity */
   5,   /* field[5] = return_workflow_task */
   13,   /* field[13] = search_attributes */
@@ -2197,7 +2300,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
 static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 22 }
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -2207,7 +2310,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  22,
+  23,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   1,  raftoral__engine__execution_command__number_ranges,
@@ -2663,7 +2766,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__update_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[4] =
 {
   {
     "run_id",
@@ -2701,16 +2804,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "piece_byte_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution, piece_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
   2,   /* field[2] = forgotten */
+  3,   /* field[3] = piece_byte_count */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
 };
 static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -2720,11 +2836,113 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  3,
+  4,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
   1,  raftoral__engine__reset_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__reset_piece__field_descriptors[3] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetPiece, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetPiece, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "content",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetPiece, content),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__reset_piece__field_indices_by_name[] = {
+  2,   /* field[2] = content */
+  1,   /* field[1] = offset */
+  0,   /* field[0] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__reset_piece__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ResetPiece",
+  "ResetPiece",
+  "Raftoral__Engine__ResetPiece",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ResetPiece),
+  3,
+  raftoral__engine__reset_piece__field_descriptors,
+  raftoral__engine__reset_piece__field_indices_by_name,
+  1,  raftoral__engine__reset_piece__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__reset_piece__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__forgotten_runs__field_descriptors[1] =
+{
+  {
+    "runs",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ForgottenRuns, n_runs),
+    offsetof(Raftoral__Engine__ForgottenRuns, runs),
+    &raftoral__engine__forgotten_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__forgotten_runs__field_indices_by_name[] = {
+  0,   /* field[0] = runs */
+};
+static const ProtobufCIntRange raftoral__engine__forgotten_runs__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ForgottenRuns",
+  "ForgottenRuns",
+  "Raftoral__Engine__ForgottenRuns",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ForgottenRuns),
+  1,
+  raftoral__engine__forgotten_runs__field_descriptors,
+  raftoral__engine__forgotten_runs__field_indices_by_name,
+  1,  raftoral__engine__forgotten_runs__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__forgotten_runs__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__forgotten_run__field_descriptors[3] =

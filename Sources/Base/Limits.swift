@@ -158,6 +158,8 @@ public struct NodeLimits: Sendable {
     public var pendingProposalByteCountMax = 128 << 20
     /// One command. What is larger might fit into a call, but not into the message that takes it to the other nodes.
     public var commandByteCountMax = 3 << 20
+    /// The history that a reset reads from disk goes into the log in pieces of this size.
+    public var resetPieceByteCount = 1 << 20
     public var pendingReadCountMax = 65_536
     /// From the proposal to its application; after this the caller learns that the outcome is unknown.
     public var proposalTimeoutMilliseconds: UInt64 = 10_000

@@ -3,7 +3,7 @@ public enum Version {
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 5
+    public static let protocolLevel: UInt32 = 6
 
     /// From here on the limits and the time of a group of workflows are a part of its state.
     public static let settingsLevel: UInt32 = 3
@@ -13,4 +13,7 @@ public enum Version {
 
     /// From here on one machine can keep the runs of both kinds of workflows.
     public static let functionsLevel: UInt32 = 5
+
+    /// From here on a reset can come in pieces.
+    public static let resetsLevel: UInt32 = 6
 }

@@ -45,10 +45,11 @@ extension ExecutionMachine {
     /// The machine that had these runs. Throws when no machine can have them.
     public convenience init(
         group: GroupID, _ stored: [StoredExecution], newestForgotten: LogIndex = 0,
-        searchAttributes: [String: Int32] = [:]
+        searchAttributes: [String: Int32] = [:], resetPieces: [StoredResetPiece] = []
     ) throws(ImpossibleContent) {
         self.init(group: group)
         self.newestForgotten = newestForgotten
+        self.resetPieces = ResetPieces(all: resetPieces)
         if newestForgotten > 0 { isUnused = false }
         self.searchAttributes = searchAttributes.mapValues { Temporal.IndexedValueType(rawValue: $0) }
         if !searchAttributes.isEmpty { isUnused = false }

@@ -26,6 +26,7 @@ public final class ExecutionMachine {
     var changes: ExecutionChanges?
     /// Names and types that were registered, for clients that ask. A run may have others.
     public internal(set) var searchAttributes: [String: Temporal.IndexedValueType] = [:]
+    public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that are not over, by their owners.
     var owners = RunOwners()
     /// Runs of functions that were started with a request id.
@@ -64,6 +65,7 @@ public final class ExecutionMachine {
         otherRun: (_ workflowID: String) -> RunID? = { _ in nil }
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var change = makeChange(context, limits, otherByteCount: otherByteCount)
+        resetPieces.dropAbandoned(at: change.now)
         var result = ExecutionResult.done
         do throws(ExecutionRejection) { result = try perform(command, &change, otherRun) } catch {
             result = .refused(error)
@@ -166,6 +168,9 @@ public final class ExecutionMachine {
                 return .updating(run.id.index)
             }
         case .reset(let reset): return try apply(reset, &change)
+        case .resetPiece(let piece):
+            try resetPieces.add(piece, change)
+            return .done
         case .adoptFunctions: throw .invalid("the group gives the runs with the command")
         case .pauseActivity(let pause):
             let request = pause.request
@@ -404,7 +409,8 @@ public final class ExecutionMachine {
     /// Whether the other machine has the same runs. Those that ended at `compared` or before are not looked at again.
     public func hasSameState(as other: ExecutionMachine, compared: LogIndex = 0) -> Bool {
         guard runs.count == other.runs.count, newestForgotten == other.newestForgotten,
-            searchAttributes == other.searchAttributes, keepsFunctions == other.keepsFunctions
+            searchAttributes == other.searchAttributes, keepsFunctions == other.keepsFunctions,
+            resetPieces == other.resetPieces
         else { return false }
         return runs.allSatisfy { index, run in
             if !run.isRunning, run.state.closedIndex <= compared { return true }

@@ -7,6 +7,7 @@ extension ExecutionMachine {
         _ reset: ExecutionCommand.Reset, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = reset.request
+        let forgotten = try resetPieces.takeRuns(of: reset)
         guard let workflowID = request.workflowExecution?.workflowID, !workflowID.isEmpty else {
             throw .invalid("WorkflowId is not set on request.")
         }
@@ -14,7 +15,7 @@ extension ExecutionMachine {
         if let newest, !request.requestID.isEmpty, newest.state.resetRequestID == request.requestID {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
-        let chain = try chain(of: reset)
+        let chain = try chain(of: reset, forgotten)
         let base = chain[0]
         let finishID = request.workflowTaskFinishEventID
         guard let point = ResetPoint(before: finishID, in: base.history) else {
@@ -54,8 +55,10 @@ extension ExecutionMachine {
     }
 
     /// The run to reset, followed by those that continued it as new.
-    private func chain(of reset: ExecutionCommand.Reset) throws(ExecutionRejection) -> [Execution] {
-        var forgotten = reset.forgotten.compactMap { run in
+    private func chain(of reset: ExecutionCommand.Reset, _ forgotten: [ForgottenRun]) throws(ExecutionRejection)
+        -> [Execution]
+    {
+        var forgotten = forgotten.compactMap { run in
             try? Execution(
                 StoredExecution(
                     index: run.run, state: ExecutionState(decoding: run.state), firstEventID: 1, events: run.history),

@@ -90,6 +90,7 @@ extension WorkflowGroupMachine {
         batch.executions = changes.changed.map(StoredExecutionRow.init)
         batch.forgottenExecutions = changes.forgotten
         batch.newestForgottenExecution = executions.newestForgotten
+        batch.resetPieces = executions.resetPieces.all
         batch.searchAttributes = executions.searchAttributes.mapValues(\.rawValue)
     }
 }

@@ -71,6 +71,8 @@ final class RaftGroup {
     private var standstills = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
     /// Proposals that let runs advance in which something is due.
     var advancesUnderWay = 0
+    /// Of the histories that this node has read from its store for resets in progress.
+    var resetByteCount = 0
     private var knownLeader: NodeID = .none
     private var knownTerm: Term = 0
     private var queuedVote = HardState()

@@ -218,7 +218,7 @@ final class WorkflowGroupMachine: ReplicatedMachine {
             for row in stored.executions { rows.append(try StoredExecution(row)) }
             let executions = try ExecutionMachine(
                 group: group, rows, newestForgotten: stored.newestForgottenExecution,
-                searchAttributes: stored.searchAttributes)
+                searchAttributes: stored.searchAttributes, resetPieces: stored.resetPieces)
             if stored.schemaVersion >= StateBatch.functionsSchemaVersion { executions.keepFunctions() }
             return PreparedState(
                 content: .workflows(try WorkflowMachine(content, group: group, limits: limits), executions))

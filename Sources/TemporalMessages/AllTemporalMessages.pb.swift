@@ -213,6 +213,7 @@ package enum AllTemporalMessages {
         TaskToken.self,
         TaskOffer.self,
         FormerRun.self,
+        ForgottenRuns.self,
         ForgottenRun.self,
         ChildFunction.self,
         ActivityTarget.self,

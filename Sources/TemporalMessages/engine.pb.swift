@@ -59,6 +59,8 @@ public enum ExecutionCommand: ComparedByEncoding {
     case reclaimTask(ExecutionCommand.ReclaimTask)
     /// From protocol level 5 on.
     case adoptFunctions(ExecutionCommand.AdoptFunctions)
+    /// From protocol level 6 on.
+    case resetPiece(ExecutionCommand.ResetPiece)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -98,6 +100,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 20: self = .activityOptions(try FieldReader.present(raw.pointee.activity_options, "raftoral.engine.ExecutionCommand.activity_options"))
         case 21: self = .reclaimTask(try FieldReader.present(raw.pointee.reclaim_task, "raftoral.engine.ExecutionCommand.reclaim_task"))
         case 22: self = .adoptFunctions(try FieldReader.present(raw.pointee.adopt_functions, "raftoral.engine.ExecutionCommand.adopt_functions"))
+        case 23: self = .resetPiece(try FieldReader.present(raw.pointee.reset_piece, "raftoral.engine.ExecutionCommand.reset_piece"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -170,6 +173,9 @@ extension ExecutionCommand: ProtobufMessage {
         case .adoptFunctions(let value):
             raw.pointee.command_case.rawValue = 22
             raw.pointee.adopt_functions = writer.present(value)
+        case .resetPiece(let value):
+            raw.pointee.command_case.rawValue = 23
+            raw.pointee.reset_piece = writer.present(value)
         }
     }
 }
@@ -432,11 +438,14 @@ extension ExecutionCommand {
         public var request: Temporal.ResetWorkflowExecutionRequest
         /// Of the run and those that continued it, the ones that the machine has forgotten.
         public var forgotten: [ForgottenRun]
+        /// Not 0: `forgotten` came before, in pieces of so many bytes in all.
+        public var pieceByteCount: UInt64
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = []) {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0) {
             self.runID = runID
             self.request = request
             self.forgotten = forgotten
+            self.pieceByteCount = pieceByteCount
         }
     }
 }
@@ -449,7 +458,8 @@ extension ExecutionCommand.Reset: ProtobufMapped {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.ResetExecution.run_id"),
             request: try FieldReader.messageOrBlank(raw.pointee.request),
-            forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") })
+            forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") },
+            pieceByteCount: raw.pointee.piece_byte_count)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -457,6 +467,73 @@ extension ExecutionCommand.Reset: ProtobufMapped {
         raw.pointee.request = writer.present(self.request)
         raw.pointee.n_forgotten = self.forgotten.count
         raw.pointee.forgotten = writer.list(self.forgotten) { element in writer.present(element) }
+        raw.pointee.piece_byte_count = self.pieceByteCount
+    }
+}
+
+extension ExecutionCommand {
+    /// A part of the ForgottenRuns of a reset that are too large for one entry. It has no effect before the reset itself.
+    public struct ResetPiece: Equatable, Sendable {
+        /// As in the reset.
+        public var runID: String
+        public var offset: UInt64
+        public var content: [UInt8]
+
+        public init(runID: String = "", offset: UInt64 = 0, content: [UInt8] = []) {
+            self.runID = runID
+            self.offset = offset
+            self.content = content
+        }
+    }
+}
+
+extension ExecutionCommand.ResetPiece: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ResetPiece
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__reset_piece__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.ResetPiece.run_id"),
+            offset: raw.pointee.offset,
+            content: FieldReader.bytes(raw.pointee.content))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.offset = self.offset
+        raw.pointee.content = writer.bytes(self.content)
+    }
+}
+
+public struct ForgottenRuns: ComparedByEncoding {
+    public var runs: [ForgottenRun]
+
+    public init(runs: [ForgottenRun] = []) {
+        self.runs = runs
+    }
+}
+
+extension ForgottenRuns: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ForgottenRuns
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__forgotten_runs__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ForgottenRuns" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__forgotten_runs__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ForgottenRuns.runs") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_runs = self.runs.count
+        raw.pointee.runs = writer.list(self.runs) { element in writer.present(element) }
     }
 }
 
@@ -465,6 +542,7 @@ public struct ForgottenRun: ComparedByEncoding {
     public var run: LogIndex
     /// ExecutionState.
     public var state: [UInt8]
+    /// Of a run that continued the one to reset: only signals, updates and the id of the next run.
     public var history: [UInt8]
 
     public init(run: LogIndex = 0, state: [UInt8] = [], history: [UInt8] = []) {

@@ -215,7 +215,7 @@ final class ResetTests: XCTestCase {
         bench.limits.endedCountMax = 1
         bench.now += 61_000
         bench.terminate()
-        let stored = ForgottenRun(run: 1, state: first.state.encoded(), history: first.history.bytes)
+        let stored = ForgottenRun(base: first)
         let result = bench.apply(.reset(.init(runID: "third", request: request, forgotten: [stored])))
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }

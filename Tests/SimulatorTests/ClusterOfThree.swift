@@ -14,11 +14,13 @@ class ClusterOfThree: XCTestCase {
 
     /// What all machines know.
     var registry: WorkflowRegistry { WorkflowRegistry() }
+    var limits: Limits { TestMachine.limits }
 
     override func setUp() {
         for host in ["n1", "n2", "n3"] {
             let machine = TestMachine(disk: FaultDisk(seed: 3), network: network, host: host)
             machine.registry = registry
+            machine.limits = limits
             let started = machine.start(peers: machines.first.map { [$0.address] } ?? [])
             guard case .success = started else { return XCTFail(machine.outcomeText) }
             machines.append(machine)

@@ -107,6 +107,20 @@ final class StateStoreTests: XCTestCase {
         XCTAssertEqual(listed, [3, 2])
     }
 
+    func test_theStoreHasTheResetPiecesOfTheLastBatch() throws {
+        let work = ManualWork()
+        let store = try StateFixture.open(FaultDisk(), work)
+        let pieces = (1...3).map {
+            StoredResetPiece(index: LogIndex($0), timeMilliseconds: 9, runID: "r", content: [UInt8($0)])
+        }
+        for (index, kept) in zip(UInt64(5)..., [pieces[..<2], pieces[1...], []]) {
+            var batch = StateFixture.batch(index)
+            batch.resetPieces = Array(kept)
+            try StateFixture.write(batch, to: store, work)
+            XCTAssertEqual(try store.load()?.resetPieces, Array(kept))
+        }
+    }
+
     func test_listingsFilterAndGoOn() throws {
         let work = ManualWork()
         let store = try StateFixture.open(MemoryDisk(), work)

@@ -30,6 +30,8 @@ typedef struct Raftoral__Engine__AdoptFunctions Raftoral__Engine__AdoptFunctions
 typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
+typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
+typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
 typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
 typedef struct Raftoral__Engine__PauseActivity Raftoral__Engine__PauseActivity;
 typedef struct Raftoral__Engine__UnpauseActivity Raftoral__Engine__UnpauseActivity;
@@ -104,7 +106,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_ACTIVITY = 19,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ACTIVITY_OPTIONS = 20,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RECLAIM_TASK = 21,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADOPT_FUNCTIONS = 22
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADOPT_FUNCTIONS = 22,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_PIECE = 23
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -142,6 +145,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * from protocol level 5 on
      */
     Raftoral__Engine__AdoptFunctions *adopt_functions;
+    /*
+     * from protocol level 6 on
+     */
+    Raftoral__Engine__ResetPiece *reset_piece;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -291,10 +298,43 @@ struct  Raftoral__Engine__ResetExecution
    */
   size_t n_forgotten;
   Raftoral__Engine__ForgottenRun **forgotten;
+  /*
+   * not 0: `forgotten` came before, in pieces of so many bytes in all
+   */
+  uint64_t piece_byte_count;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0 }
+
+
+/*
+ * A part of the ForgottenRuns of a reset that are too large for one entry. It has no effect before the reset itself.
+ */
+struct  Raftoral__Engine__ResetPiece
+{
+  ProtobufCMessage base;
+  /*
+   * as in the reset
+   */
+  char *run_id;
+  uint64_t offset;
+  ProtobufCBinaryData content;
+};
+#define RAFTORAL__ENGINE__RESET_PIECE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_piece__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
+
+
+struct  Raftoral__Engine__ForgottenRuns
+{
+  ProtobufCMessage base;
+  size_t n_runs;
+  Raftoral__Engine__ForgottenRun **runs;
+};
+#define RAFTORAL__ENGINE__FORGOTTEN_RUNS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forgotten_runs__descriptor) \
+    , 0,NULL }
 
 
 /*
@@ -308,6 +348,9 @@ struct  Raftoral__Engine__ForgottenRun
    * ExecutionState
    */
   ProtobufCBinaryData state;
+  /*
+   * of a run that continued the one to reset: only signals, updates and the id of the next run
+   */
   ProtobufCBinaryData history;
 };
 #define RAFTORAL__ENGINE__FORGOTTEN_RUN__INIT \
@@ -1112,6 +1155,44 @@ Raftoral__Engine__ResetExecution *
 void   raftoral__engine__reset_execution__free_unpacked
                      (Raftoral__Engine__ResetExecution *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ResetPiece methods */
+void   raftoral__engine__reset_piece__init
+                     (Raftoral__Engine__ResetPiece         *message);
+size_t raftoral__engine__reset_piece__get_packed_size
+                     (const Raftoral__Engine__ResetPiece   *message);
+size_t raftoral__engine__reset_piece__pack
+                     (const Raftoral__Engine__ResetPiece   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__reset_piece__pack_to_buffer
+                     (const Raftoral__Engine__ResetPiece   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ResetPiece *
+       raftoral__engine__reset_piece__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__reset_piece__free_unpacked
+                     (Raftoral__Engine__ResetPiece *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ForgottenRuns methods */
+void   raftoral__engine__forgotten_runs__init
+                     (Raftoral__Engine__ForgottenRuns         *message);
+size_t raftoral__engine__forgotten_runs__get_packed_size
+                     (const Raftoral__Engine__ForgottenRuns   *message);
+size_t raftoral__engine__forgotten_runs__pack
+                     (const Raftoral__Engine__ForgottenRuns   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__forgotten_runs__pack_to_buffer
+                     (const Raftoral__Engine__ForgottenRuns   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ForgottenRuns *
+       raftoral__engine__forgotten_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__forgotten_runs__free_unpacked
+                     (Raftoral__Engine__ForgottenRuns *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ForgottenRun methods */
 void   raftoral__engine__forgotten_run__init
                      (Raftoral__Engine__ForgottenRun         *message);
@@ -1787,6 +1868,12 @@ typedef void (*Raftoral__Engine__UpdateExecution_Closure)
 typedef void (*Raftoral__Engine__ResetExecution_Closure)
                  (const Raftoral__Engine__ResetExecution *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ResetPiece_Closure)
+                 (const Raftoral__Engine__ResetPiece *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ForgottenRuns_Closure)
+                 (const Raftoral__Engine__ForgottenRuns *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ForgottenRun_Closure)
                  (const Raftoral__Engine__ForgottenRun *message,
                   void *closure_data);
@@ -1907,6 +1994,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor;

@@ -86,30 +86,6 @@ extension TemporalService {
         }
     }
 
-    /// Adds the run to the reset if the machine has forgotten it, and likewise the runs that have continued it as new.
-    func addForgottenRuns(
-        from execution: Temporal.WorkflowExecution?, to reset: ExecutionCommand.Reset, _ machine: ExecutionMachine,
-        _ call: any ServiceCall, completion: @escaping (ExecutionCommand.Reset) -> Void
-    ) {
-        find(execution, machine, call) { run in
-            guard machine.run(run.id.index) == nil else { return completion(reset) }
-            var reset = reset
-            reset.forgotten.append(
-                ForgottenRun(run: run.id.index, state: run.state.encoded(), history: run.history.bytes))
-            let byteCountMax = node.limits.node.commandByteCountMax
-            guard reset.forgotten.reduce(0, { $0 + $1.state.count + $1.history.count }) < byteCountMax else {
-                return call.fail(
-                    .failedPrecondition,
-                    "workflow '\(run.request.workflowID)' cannot be reset: more than \(byteCountMax) bytes of its history "
-                        + "are only on disk. Reset a later run, or start the workflow again")
-            }
-            guard let next = run.continuedRunID else { return completion(reset) }
-            addForgottenRuns(
-                from: .init(workflowID: run.request.workflowID, runID: next), to: reset, machine, call,
-                completion: completion)
-        }
-    }
-
     /// Proposes the start. When what has become of earlier runs decides about it, the machine hears of those that it has forgotten.
     func propose(
         _ start: ExecutionCommand.Start, for call: any ServiceCall,

@@ -11,14 +11,7 @@ extension TemporalService {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
-        read(for: call) { machine in
-            addForgottenRuns(from: request.workflowExecution, to: reset, machine, call) { reset in
-                execute(.reset(reset), for: call) { result in
-                    guard case .started(_, let runID, _, _) = result else { return nil }
-                    return Temporal.ResetWorkflowExecutionResponse(runID: runID)
-                }
-            }
-        }
+        read(for: call) { ResetProposal(reset, for: call, self).collect(request.workflowExecution, $0) }
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {

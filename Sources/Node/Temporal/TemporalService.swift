@@ -19,11 +19,15 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     static let namespace = "default"
 
     /// False: the call has failed.
+    func require(level: UInt32, _ call: any ServiceCall) -> Bool {
+        if node.membership.state.protocolLevel >= level { return true }
+        call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
+        return false
+    }
+
+    /// False: the call has failed.
     func check(_ namespace: String, _ call: any ServiceCall) -> Bool {
-        guard node.membership.state.protocolLevel >= Version.executionsLevel else {
-            call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
-            return false
-        }
+        guard require(level: Version.executionsLevel, call) else { return false }
         if namespace.isEmpty || namespace == Self.namespace { return true }
         call.fail(
             GRPCStatus(.notFound, "Namespace \(namespace) is not found."),

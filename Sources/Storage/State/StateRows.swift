@@ -235,6 +235,8 @@ public struct StateBatch: Sendable {
     public var newestForgottenExecution: LogIndex = 0
     /// Numbers of the types of search attributes, by name. All of them.
     public var searchAttributes: [String: Int32] = [:]
+    /// All of them.
+    public var resetPieces: [StoredResetPiece] = []
     /// Of the tables: programs that know only earlier ones would misread what is in them.
     public var schemaVersion: Int64 = 1
     /// From here on the machine of all runs keeps those of functions, too.
@@ -259,6 +261,7 @@ public struct StoredState: Sendable {
     /// 0: none was ever forgotten.
     public var newestForgottenExecution: LogIndex = 0
     public var searchAttributes: [String: Int32] = [:]
+    public var resetPieces: [StoredResetPiece] = []
     public var blob: [UInt8]?
     public var schemaVersion: Int64 = 1
 }

@@ -67,6 +67,8 @@ enum StateSchema {
             run INTEGER NOT NULL, first_event INTEGER NOT NULL, events BLOB NOT NULL,
             PRIMARY KEY (run, first_event)) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS search_attributes (name TEXT PRIMARY KEY, type INTEGER NOT NULL) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS reset_pieces (
+            log_index INTEGER PRIMARY KEY, time_ms INTEGER NOT NULL, run_id TEXT NOT NULL, content BLOB NOT NULL);
         """
 
     /// Creates the tables in a new file; refuses a file of a later version and files of other programs.
@@ -92,7 +94,8 @@ enum StateSchema {
         guard try database.number("PRAGMA application_id") == applicationID else {
             throw .damaged(file: database.path, offset: 68, reason: "it is not a state store")
         }
-        if try database.number("SELECT count(*) FROM sqlite_schema WHERE name IN ('traces', 'requests', 'executions')")
+        if try database.number(
+            "SELECT count(*) FROM sqlite_schema WHERE name IN ('traces', 'requests', 'reset_pieces')")
             < 3
         {
             try database.run(traces)
@@ -159,6 +162,7 @@ struct StateRows {
                     .number(batch.newestForgottenExecution.rawValue))
             }
             try write(searchAttributes: batch.searchAttributes)
+            try write(resetPieces: batch.resetPieces)
             if batch.schemaVersion > 1 { try StateSchema.raiseVersion(database, to: batch.schemaVersion) }
             for origin in batch.origins {
                 try database.execute(
@@ -177,7 +181,7 @@ struct StateRows {
             DELETE FROM runs WHERE remembered = 1;
             DELETE FROM execution_events WHERE run IN (SELECT run FROM executions WHERE remembered = 1);
             DELETE FROM executions WHERE remembered = 1; DELETE FROM search_attributes; DELETE FROM forgotten_executions;
-            DELETE FROM variables; DELETE FROM answers; DELETE FROM requests; DELETE FROM origins;
+            DELETE FROM variables; DELETE FROM answers; DELETE FROM requests; DELETE FROM origins; DELETE FROM reset_pieces;
             """)
     }
 
@@ -292,6 +296,7 @@ struct StateRows {
         state.newestForgottenExecution = LogIndex(
             rawValue: UInt64(bitPattern: try database.number("SELECT newest FROM forgotten_executions")))
         state.searchAttributes = try searchAttributes()
+        state.resetPieces = try resetPieces()
         try each("SELECT node, window FROM origins ORDER BY node") { row in
             state.origins.append(StoredProposals(node: NodeID(row.number(0)), window: row.bytes(1)))
         }
@@ -394,7 +399,7 @@ struct StateRows {
         .damaged(file: database.path, offset: 0, reason: reason)
     }
 
-    private func each(
+    func each(
         _ sql: String, _ values: [StateValue] = [], _ body: (StateStatement) -> Void
     ) throws(StorageError) {
         let statement = try database.statement(sql)

@@ -1,0 +1,80 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// Histories that have come ahead of their resets, because they are too large for one log entry.
+public struct ResetPieces: Equatable {
+    /// Of all resets together. The largest history fits twice, so a reset can be repeated while its first pieces are still here.
+    public static let byteCountMax = 128 << 20
+    /// The pieces of a reset are dropped when no further one has come for this long: their proposer has given up, or is lost.
+    static let silenceMillisecondsMax: Int64 = 30_000
+
+    /// In the order of the log.
+    public private(set) var all: [StoredResetPiece] = []
+
+    mutating func add(_ piece: ExecutionCommand.ResetPiece, _ change: borrowing Change) throws(ExecutionRejection) {
+        guard piece.offset == all.filter({ $0.runID == piece.runID }).byteCount else { throw .outdated }
+        guard all.byteCount + piece.content.count <= Self.byteCountMax else {
+            // Leaves the room to the others, so that one of them ends.
+            all.removeAll { $0.runID == piece.runID }
+            throw .tooManyResets
+        }
+        all.append(
+            StoredResetPiece(
+                index: change.index, timeMilliseconds: change.now, runID: piece.runID, content: piece.content))
+    }
+
+    /// The forgotten runs of the reset, whether they came in pieces or with it.
+    mutating func takeRuns(of reset: ExecutionCommand.Reset) throws(ExecutionRejection) -> [ForgottenRun] {
+        guard reset.pieceByteCount > 0 else { return reset.forgotten }
+        let own = all.filter { $0.runID == reset.runID }
+        all.removeAll { $0.runID == reset.runID }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(own.byteCount)
+        for piece in own { bytes += piece.content }
+        guard bytes.count == reset.pieceByteCount, let whole = try? ForgottenRuns(decoding: bytes) else {
+            throw .outdated
+        }
+        return whole.runs
+    }
+
+    mutating func dropAbandoned(at milliseconds: Int64) {
+        guard !all.isEmpty else { return }
+        let live = Set(all.filter { milliseconds &- $0.timeMilliseconds <= Self.silenceMillisecondsMax }.map(\.runID))
+        all.removeAll { !live.contains($0.runID) }
+    }
+}
+
+extension [StoredResetPiece] {
+    fileprivate var byteCount: Int { reduce(0) { $0 + $1.content.count } }
+}
+
+extension ExecutionRejection {
+    public static var tooManyResets: Self {
+        .exhausted(
+            "resets in progress need more than \(ResetPieces.byteCountMax) bytes of history: try again in a minute")
+    }
+}
+
+extension ForgottenRun {
+    /// The run that a reset goes back in.
+    public init(base run: Execution) {
+        self.init(run: run.id.index, state: run.state.encoded(), history: run.history.bytes)
+    }
+
+    /// Of a run that continued the base run, a reset needs only what it applies again, and which run came next.
+    public init(successor run: Execution) {
+        let history = run.history
+        let reapplied: [Temporal.EventType?] = [
+            .workflowExecutionSignaled, .workflowExecutionUpdateAdmitted, .workflowExecutionUpdateAccepted,
+        ]
+        var events: [UInt8] = []
+        for id in 1..<history.count where reapplied.contains(history.event(id)?.eventType) {
+            events += history.slice(from: id, through: id)
+        }
+        // The real last event has the input of the next run, which may be large. That of the last run is not read.
+        let end = Temporal.WorkflowExecutionContinuedAsNewEventAttributes(newExecutionRunID: run.continuedRunID ?? "")
+        EventLog.append(.init(attributes: .workflowExecutionContinuedAsNewEventAttributes(end)), to: &events)
+        let state = ExecutionState(runID: run.state.runID, request: .init(), status: run.state.status)
+        self.init(run: run.id.index, state: state.encoded(), history: events)
+    }
+}

@@ -14,7 +14,7 @@ import RaftoralTransport
 public func discoverPeers(
     _ peers: [HostPort], on loop: EventLoop, patience: Duration? = nil, limits: Limits = Limits()
 ) async -> [DiscoveredPeer] {
-    let found = try? await loop.hop(with: LoopBound((), to: loop)) {
+    let found = try? await loop.hop {
         var generator = SystemRandomNumberGenerator()
         let environment = loop.environment(disk: MemoryDisk(), randomSeed: generator.next())
         let discovery = Discovery(environment: environment, limits: limits)

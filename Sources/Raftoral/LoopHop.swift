@@ -27,13 +27,13 @@ public enum LoopFailure: Error, Equatable, Sendable, CustomStringConvertible {
 extension EventLoop {
     /// Runs `body` on this loop, from whatever task calls, and waits for what it returns. Cancelling the caller cancels
     /// `body`. On a loop that does not run yet, this waits until it does, or the caller is cancelled.
-    func hop<Confined, Output: Sendable>(
-        with confined: LoopBound<Confined>, _ body: @escaping @Sendable (Confined) async -> Output
+    func hop<Output: Sendable>(
+        _ body: @escaping @Sendable () async -> Output
     ) async throws(LoopFailure) -> Output {
         let answer = Promise<Result<Output, LoopFailure>>()
         guard let caller = callers.add({ answer.fulfill(.failure(.ended)) }) else { throw .ended }
         defer { callers.remove(caller) }
-        let task = start { answer.fulfill(.success(await body(confined.value))) }
+        let task = start { answer.fulfill(.success(await body())) }
         let result = await withTaskCancellationHandler {
             await answer.wait()
         } onCancel: {
@@ -45,14 +45,14 @@ extension EventLoop {
 
     /// As `hop`, for calls that fail with a status.
     func call<Confined, Output: Sendable>(
-        with confined: LoopBound<Confined>,
+        with confined: LoopOwned<Confined>,
         _ body: @escaping @Sendable (Confined) async throws(GRPCStatus) -> Output
     ) async throws(WorkflowCallError) -> Output {
         let result: Result<Output, GRPCStatus>
         do throws(LoopFailure) {
-            result = try await hop(with: confined) { confined in
+            result = try await hop {
                 do throws(GRPCStatus) {
-                    return .success(try await body(confined))
+                    return .success(try await body(confined.value))
                 } catch {
                     return .failure(error)
                 }

@@ -22,7 +22,7 @@ import RaftoralWorkflow
 /// `TraceContext.current` of the task that makes it.
 public final class RaftoralClient: WorkflowClient {
     private let loop: EventLoop
-    private let bound: LoopBound<ClusterChannel>
+    private let bound: LoopOwned<ClusterChannel>
     private let timeout: Nanoseconds
 
     /// - Parameters:
@@ -53,12 +53,12 @@ public final class RaftoralClient: WorkflowClient {
     ) {
         self.loop = loop
         self.timeout = timeout.nanoseconds
-        bound = LoopBound(ClusterChannel(peers: peers, environment: environment, limits: limits), to: loop)
+        bound = LoopOwned(ClusterChannel(peers: peers, environment: environment, limits: limits), by: loop)
     }
 
     /// Closes all connections; open calls fail with UNAVAILABLE. The loop has to be stopped after this, not before.
     public func close() async {
-        try? await loop.hop(with: bound) { $0.close() }
+        try? await loop.hop { [bound] in bound.value.close() }
     }
 
     // MARK: - Workflows

@@ -27,9 +27,9 @@ public final class RunningNode: WorkflowClient {
     private let loop: EventLoop
     /// Where metrics, health and state are served, if they are.
     public let adminAddress: HostPort?
-    private let bound: LoopBound<Node>
-    private let admin: LoopBound<AdminServer?>
-    private let security: LoopBound<Security>
+    private let bound: LoopOwned<Node>
+    private let admin: LoopOwned<AdminServer?>
+    private let security: LoopOwned<Security>
     private let watch: LoopWatch
     private let isShutDown = Atomic<Bool>(false)
 
@@ -41,10 +41,10 @@ public final class RunningNode: WorkflowClient {
         clusterID = node.clusterID
         address = node.advertisedAddress
         self.loop = loop
-        bound = LoopBound(node, to: loop)
+        bound = LoopOwned(node, by: loop)
         adminAddress = admin?.address
-        self.admin = LoopBound(admin, to: loop)
-        self.security = LoopBound(security, to: loop)
+        self.admin = LoopOwned(admin, by: loop)
+        self.security = LoopOwned(security, by: loop)
         let limits = node.configuration.limits
         let signs = SignsOfLife(
             node: node.id, clusterID: node.clusterID, members: node.memberList, security: files, limits: limits)
@@ -92,7 +92,7 @@ public final class RunningNode: WorkflowClient {
         var registry = WorkflowRegistry()
         try register(&registry)
         let workflows = registry
-        let started = try await loop.hop(with: LoopBound((), to: loop)) { () -> Result<RunningNode, NodeError> in
+        let started = try await loop.hop { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
             configuration.limits.wire = configuration.limits.wire.fittingDescriptors(configuration.limits.reactor)
@@ -143,7 +143,7 @@ public final class RunningNode: WorkflowClient {
         isShutDown.store(true, ordering: .relaxed)
         defer { watch.end() }
         let grace = grace.nanoseconds
-        try? await loop.hop(with: LoopBound((bound, admin, security), to: loop)) { bound, admin, security in
+        try? await loop.hop { [bound, admin, security] in
             await bound.value.shutdown(grace: grace)
             admin.value?.close()
             security.value.close()

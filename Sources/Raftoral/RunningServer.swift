@@ -7,12 +7,12 @@ public final class RunningServer: Sendable {
     /// Where it listens; the port is the one that was taken when 0 was asked for.
     public let address: HostPort
     private let loop: EventLoop
-    private let bound: LoopBound<(server: GRPCServer, listener: any Listener)>
+    private let bound: LoopOwned<(server: GRPCServer, listener: any Listener)>
 
     private init(_ server: GRPCServer, _ listener: any Listener, _ loop: EventLoop) {
         address = listener.address
         self.loop = loop
-        bound = LoopBound((server, listener), to: loop)
+        bound = LoopOwned((server, listener), by: loop)
     }
 
     /// Listens on `address` and serves what `register` puts in. `register` and the handlers run on the loop, which has
@@ -33,7 +33,7 @@ public final class RunningServer: Sendable {
         }
         let result: Result<RunningServer, NetworkError>
         do throws(LoopFailure) {
-            result = try await loop.hop(with: LoopBound((), to: loop)) { start() }
+            result = try await loop.hop { start() }
         } catch {
             throw .cannotListen(address, reason: error.description)
         }
@@ -43,10 +43,10 @@ public final class RunningServer: Sendable {
     /// Takes no new connections and calls, lets the open calls finish, closes. What is left after `grace` is cut.
     public func shutdown(grace: Duration = .seconds(5)) async {
         let grace = grace.nanoseconds
-        try? await loop.hop(with: bound) { bound in
-            bound.listener.close()
+        try? await loop.hop { [bound] in
+            bound.value.listener.close()
             await withCheckedContinuation { continuation in
-                bound.server.drain(grace: grace) { continuation.resume() }
+                bound.value.server.drain(grace: grace) { continuation.resume() }
             }
         }
     }

@@ -21,7 +21,7 @@ struct SignsOfLife: Sendable {
         guard !members.others(than: node).isEmpty else { return }
         // Without descriptors or threads for it the node stays silent, and the others do what they do then.
         guard let thread = try? LoopThread(name: "raftoral-alive") else { return }
-        _ = try? await thread.loop.hop(with: LoopBound((), to: thread.loop)) { await send(on: thread.loop, isNeeded) }
+        _ = try? await thread.loop.hop { await send(on: thread.loop, isNeeded) }
         await thread.end()
     }
 

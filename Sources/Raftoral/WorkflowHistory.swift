@@ -32,7 +32,7 @@ public struct WorkflowHistory: Sendable {
         var registry = WorkflowRegistry()
         try register(&registry)
         let workflows = registry
-        let outcome = try await loop.hop(with: LoopBound((), to: loop)) { () -> Result<String?, WorkflowCallError> in
+        let outcome = try await loop.hop { () -> Result<String?, WorkflowCallError> in
             do throws(WorkflowCallError) {
                 return .success(try await divergence(from: workflows, executor: loop, clock: loop.clock))
             } catch { return .failure(error) }

@@ -308,6 +308,8 @@ public final class EventLoop: @unchecked Sendable {
             workThreads.end()
             resolverThreads.abandon()
             stepThreads.end()
+            // Once the inbox is closed, other threads release what they have here by themselves.
+            dropWaiting()
             lock.withLock {
                 inbox.isClosed = true
                 inbox.jobs = []
@@ -321,13 +323,17 @@ public final class EventLoop: @unchecked Sendable {
             while uv_run(uvLoop, UV_RUN_DEFAULT) != 0 {}
             invariant(uv_loop_close(uvLoop) == 0, "nothing of a loop is open once its resources are closed")
             closeDescriptor(wakeDescriptor)
-            jobs = []
-            atTurnEnd = []
-            loopTurns.removeAll()
-            loopClock.removeAll()
+            dropWaiting()
             phase = .closed
         }
         callers.loopHasClosed()
+    }
+
+    private func dropWaiting() {
+        jobs = []
+        atTurnEnd = []
+        loopTurns.removeAll()
+        loopClock.removeAll()
     }
 
     private static func from(_ data: UnsafeMutableRawPointer?) -> EventLoop? {

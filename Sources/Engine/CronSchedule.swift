@@ -14,25 +14,33 @@ public struct CronSchedule: Equatable, Sendable {
         "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
         "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
     ]
+    private static let utcPrefixes: Set<Substring> = ["CRON_TZ=UTC", "CRON_TZ=Etc/UTC", "TZ=UTC", "TZ=Etc/UTC"]
     private static let monthNames = "jan feb mar apr may jun jul aug sep oct nov dec".split(separator: " ")
     private static let dayNames = "sun mon tue wed thu fri sat".split(separator: " ")
 
     /// Nil for text that is no schedule, or names no day, such as the 30th of February.
     public init?(_ text: String) {
-        if text.hasPrefix("@every ") {
-            guard let milliseconds = Self.duration(text.dropFirst(7)), milliseconds >= 1_000 else { return nil }
-            kind = .every(milliseconds: milliseconds / 1_000 * 1_000)
+        var fields = text.split(whereSeparator: \.isWhitespace)
+        if let first = fields.first, Self.utcPrefixes.contains(first) { fields.removeFirst() }
+        if fields.count == 2, fields[0] == "@every" {
+            guard let milliseconds = Self.duration(fields[1]) else { return nil }
+            kind = .every(milliseconds: max(1, milliseconds / 1_000) * 1_000)
             return
         }
-        let fields = (Self.names[text] ?? text).split(separator: " ")
+        if fields.count == 1, let named = Self.names[String(fields[0])] { fields = named.split(separator: " ") }
         guard fields.count == 5, let minutes = Self.field(fields[0], 0...59), let hours = Self.field(fields[1], 0...23),
             let days = Self.field(fields[2], 1...31), let months = Self.field(fields[3], 1...12, Self.monthNames, 1),
             let weekdays = Self.field(fields[4], 0...6, Self.dayNames, 0)
         else { return nil }
         kind = .fields(minutes: minutes, hours: hours, days: days, months: months, weekdays: weekdays)
-        isAnyDay = fields[2].first == "*" || fields[2].first == "?"
-        isAnyWeekday = fields[4].first == "*" || fields[4].first == "?"
+        isAnyDay = Self.isUnrestricted(fields[2])
+        isAnyWeekday = Self.isUnrestricted(fields[4])
         guard next(after: 0) != nil else { return nil }
+    }
+
+    /// For Temporal's server `*/2` is a restriction, and `1,*` is none. Unix cron looks only at the first character.
+    private static func isUnrestricted(_ field: Substring) -> Bool {
+        field.split(separator: ",").contains { ["*", "?", "*/1", "?/1"].contains($0) }
     }
 
     /// `1,5-10/2,*/15`, with names for numbers.
@@ -70,22 +78,20 @@ public struct CronSchedule: Equatable, Sendable {
         return numbers
     }
 
-    /// `1h30m`, `90s`
+    /// `1h30m`, `1.5h`, `90s`, `1500ms`
     private static func duration(_ text: Substring) -> Int64? {
-        let units: [Character: Int64] = ["h": 3_600_000, "m": 60_000, "s": 1_000]
-        var total: Int64 = 0
-        var digits = ""
-        for character in text {
-            if character.isASCII, character.isNumber, digits.count < 9 {
-                digits.append(character)
-            } else if let unit = units[character], let count = Int64(digits) {
-                total += count * unit
-                digits = ""
-            } else {
-                return nil
-            }
+        let units: [Substring: Double] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
+        var total = 0.0
+        var rest = text
+        while !rest.isEmpty {
+            let number = rest.prefix(while: "0123456789.".contains)
+            let name = rest[number.endIndex...].prefix(while: \.isLetter)
+            guard let count = Double(number), let unit = units[name] else { return nil }
+            total += (count * unit).rounded()
+            rest = rest[name.endIndex...]
         }
-        return digits.isEmpty && total > 0 ? total : nil
+        // Up to 1,000 years, as for timers.
+        return total > 0 ? Int64(min(total, 31_557_600_000_000)) : nil
     }
 
     /// The first time after `milliseconds`. Nil: there is none in eight years.

@@ -21,6 +21,14 @@ final class CronScheduleTests: XCTestCase {
             ("5,10 0 1 jan ?", "2026-12-18T00:00", "2027-01-01T00:05"),
             ("@monthly", "2026-12-18T00:00", "2027-01-01T00:00"), ("@hourly", "2026-12-18T08:00", "2026-12-18T09:00"),
             ("@every 1h30m", "2026-12-18T08:00", "2026-12-18T09:30"),
+            // As Temporal's server answers.
+            ("0 0 */10 * 1", "2026-12-25T10:00", "2026-12-28T00:00"),
+            ("0 0 30 * */2", "2026-12-25T10:00", "2026-12-26T00:00"),
+            ("0 0 */1 * 1", "2026-12-25T10:00", "2026-12-28T00:00"),
+            ("0 0 30,* * 1", "2026-12-25T10:00", "2026-12-28T00:00"),
+            ("CRON_TZ=UTC 0\t5 * * *\r\n", "2026-12-25T10:00", "2026-12-26T05:00"),
+            ("TZ=UTC @daily", "2026-12-25T10:00", "2026-12-26T00:00"),
+            ("@every 1.5h60000ms", "2026-12-25T10:00", "2026-12-25T11:31"),
         ]
         for (text, after, next) in cases {
             XCTAssertEqual(CronSchedule(text)?.next(after: try date(after)), try date(next), text)
@@ -33,12 +41,15 @@ final class CronScheduleTests: XCTestCase {
         let every = CronSchedule("@every 10s")
         XCTAssertEqual(every?.next(after: 10_001, from: 5_000), 15_000)
         XCTAssertEqual(every?.next(after: 44_000, from: 5_000), 45_000)
+        XCTAssertEqual(CronSchedule("@every 500ms"), CronSchedule("@every 1s"))
+        XCTAssertEqual(CronSchedule("@every \(String(repeating: "9", count: 400))h"), CronSchedule("@every 8766000h"))
     }
 
     func test_whatIsNone() {
         for text in [
             "", "* * * *", "60 * * * *", "* 24 * * *", "* * 0 * *", "* * * 13 *", "* * * * 7", "*/0 * * * *",
-            "5-1 * * * *", "a * * * *", "@every", "@every 10", "@every -1s", "@every 1ms", "@never", "1,,2 * * * *",
+            "5-1 * * * *", "a * * * *", "@every", "@every 10", "@every -1s", "@every 1..5s", "@every 0s", "CRON_TZ=UTC",
+            "@never", "1,,2 * * * *",
             "CRON_TZ=Europe/Berlin 0 0 * * *",
         ] {
             XCTAssertNil(CronSchedule(text), text)

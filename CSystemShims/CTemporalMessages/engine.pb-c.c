@@ -502,6 +502,51 @@ void   raftoral__engine__forgotten_run__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__forgotten_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__reset_sticky_queue__init
+                     (Raftoral__Engine__ResetStickyQueue         *message)
+{
+  static const Raftoral__Engine__ResetStickyQueue init_value = RAFTORAL__ENGINE__RESET_STICKY_QUEUE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__reset_sticky_queue__get_packed_size
+                     (const Raftoral__Engine__ResetStickyQueue *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__reset_sticky_queue__pack
+                     (const Raftoral__Engine__ResetStickyQueue *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__reset_sticky_queue__pack_to_buffer
+                     (const Raftoral__Engine__ResetStickyQueue *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ResetStickyQueue *
+       raftoral__engine__reset_sticky_queue__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ResetStickyQueue *)
+     protobuf_c_message_unpack (&raftoral__engine__reset_sticky_queue__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__reset_sticky_queue__free_unpacked
+                     (Raftoral__Engine__ResetStickyQueue *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__reset_sticky_queue__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__pause_activity__init
                      (Raftoral__Engine__PauseActivity         *message)
 {
@@ -1993,7 +2038,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[24] =
 {
   {
     "start",
@@ -2271,6 +2316,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_sticky_queue",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, reset_sticky_queue),
+    &raftoral__engine__reset_sticky_queue__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -2286,6 +2343,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
   22,   /* field[22] = reset_piece */
+  23,   /* field[23] = reset_sticky_queue */
   9,   /* field[9] = return_activity */
   5,   /* field[5] = return_workflow_task */
   13,   /* field[13] = search_attributes */
@@ -2300,7 +2358,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
 static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 23 }
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -2310,7 +2368,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  23,
+  24,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   1,  raftoral__engine__execution_command__number_ranges,
@@ -3007,6 +3065,44 @@ const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor =
   raftoral__engine__forgotten_run__field_indices_by_name,
   1,  raftoral__engine__forgotten_run__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__forgotten_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__reset_sticky_queue__field_descriptors[1] =
+{
+  {
+    "execution",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetStickyQueue, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__reset_sticky_queue__field_indices_by_name[] = {
+  0,   /* field[0] = execution */
+};
+static const ProtobufCIntRange raftoral__engine__reset_sticky_queue__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__reset_sticky_queue__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ResetStickyQueue",
+  "ResetStickyQueue",
+  "Raftoral__Engine__ResetStickyQueue",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ResetStickyQueue),
+  1,
+  raftoral__engine__reset_sticky_queue__field_descriptors,
+  raftoral__engine__reset_sticky_queue__field_indices_by_name,
+  1,  raftoral__engine__reset_sticky_queue__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__reset_sticky_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__pause_activity__field_descriptors[1] =

@@ -2377,6 +2377,96 @@ void   temporal__api__workflowservice__v1__respond_query_task_completed_response
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *
+       temporal__api__workflowservice__v1__reset_sticky_task_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *
+       temporal__api__workflowservice__v1__reset_sticky_task_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__shutdown_worker_request__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest         *message)
 {
@@ -8750,6 +8840,75 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_que
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_query_task_completed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_sticky_task_queue_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__reset_sticky_task_queue_request__field_indices_by_name[] = {
+  1,   /* field[1] = execution */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__reset_sticky_task_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ResetStickyTaskQueueRequest",
+  "ResetStickyTaskQueueRequest",
+  "Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest),
+  2,
+  temporal__api__workflowservice__v1__reset_sticky_task_queue_request__field_descriptors,
+  temporal__api__workflowservice__v1__reset_sticky_task_queue_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__reset_sticky_task_queue_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__reset_sticky_task_queue_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__reset_sticky_task_queue_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__reset_sticky_task_queue_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ResetStickyTaskQueueResponse",
+  "ResetStickyTaskQueueResponse",
+  "Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse),
+  0,
+  temporal__api__workflowservice__v1__reset_sticky_task_queue_response__field_descriptors,
+  temporal__api__workflowservice__v1__reset_sticky_task_queue_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__reset_sticky_task_queue_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors[5] =
 {
   {
@@ -11575,7 +11734,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[46] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[47] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -11603,6 +11762,7 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "ListWorkflowExecutions", &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor },
   { "CountWorkflowExecutions", &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor },
   { "RespondQueryTaskCompleted", &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor },
+  { "ResetStickyTaskQueue", &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor, &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor },
   { "ShutdownWorker", &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor, &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor },
   { "RecordWorkerHeartbeat", &temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor, &temporal__api__workflowservice__v1__record_worker_heartbeat_response__descriptor },
   { "ListWorkers", &temporal__api__workflowservice__v1__list_workers_request__descriptor, &temporal__api__workflowservice__v1__list_workers_response__descriptor },
@@ -11625,33 +11785,34 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  41,        /* CountWorkers */
+  42,        /* CountWorkers */
   24,        /* CountWorkflowExecutions */
   2,        /* DescribeNamespace */
-  32,        /* DescribeTaskQueue */
-  29,        /* DescribeWorker */
-  31,        /* DescribeWorkflowExecution */
-  35,        /* ExecuteMultiOperation */
+  33,        /* DescribeTaskQueue */
+  30,        /* DescribeWorker */
+  32,        /* DescribeWorkflowExecution */
+  36,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
   3,        /* ListNamespaces */
-  28,        /* ListWorkers */
+  29,        /* ListWorkers */
   23,        /* ListWorkflowExecutions */
-  42,        /* PauseActivity */
-  37,        /* PauseActivityExecution */
+  43,        /* PauseActivity */
+  38,        /* PauseActivityExecution */
   11,        /* PollActivityTaskQueue */
-  34,        /* PollWorkflowExecutionUpdate */
+  35,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  30,        /* QueryWorkflow */
+  31,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
-  27,        /* RecordWorkerHeartbeat */
+  28,        /* RecordWorkerHeartbeat */
   20,        /* RequestCancelWorkflowExecution */
-  44,        /* ResetActivity */
-  39,        /* ResetActivityExecution */
-  36,        /* ResetWorkflowExecution */
+  45,        /* ResetActivity */
+  40,        /* ResetActivityExecution */
+  26,        /* ResetStickyTaskQueue */
+  37,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
@@ -11661,16 +11822,16 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   25,        /* RespondQueryTaskCompleted */
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
-  26,        /* ShutdownWorker */
+  27,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
   4,        /* StartWorkflowExecution */
   22,        /* TerminateWorkflowExecution */
-  43,        /* UnpauseActivity */
-  38,        /* UnpauseActivityExecution */
-  40,        /* UpdateActivityExecutionOptions */
-  45,        /* UpdateActivityOptions */
-  33         /* UpdateWorkflowExecution */
+  44,        /* UnpauseActivity */
+  39,        /* UnpauseActivityExecution */
+  41,        /* UpdateActivityExecutionOptions */
+  46,        /* UpdateActivityOptions */
+  34         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -11679,7 +11840,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  46,
+  47,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -11891,13 +12052,21 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 25, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse_Closure closure,
+                                                                                   void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure closure,
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
@@ -11905,7 +12074,7 @@ void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbe
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
                                                                         const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
@@ -11913,7 +12082,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_workers(Protobuf
                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
@@ -11921,7 +12090,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -11929,7 +12098,7 @@ void temporal__api__workflowservice__v1__workflow_service__query_workflow(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -11937,7 +12106,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -11945,7 +12114,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -11953,7 +12122,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -11961,7 +12130,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -11969,7 +12138,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -11977,7 +12146,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -11985,7 +12154,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -11993,7 +12162,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -12001,7 +12170,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -12009,7 +12178,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -12017,7 +12186,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -12025,7 +12194,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -12033,7 +12202,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -12041,7 +12210,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -12049,7 +12218,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -159,7 +159,7 @@ enum AccessRequirement: Equatable {
     private static func isOfWorkers(_ method: Substring) -> Bool {
         // Callers of an update wait for its end by a poll.
         method != "PollWorkflowExecutionUpdate"
-            && ["Poll", "Respond", "RecordActivity", "RecordWorkerHeartbeat", "ShutdownWorker"].contains(
+            && ["Poll", "Respond", "RecordActivity", "RecordWorkerHeartbeat", "ResetSticky", "ShutdownWorker"].contains(
                 where: method.hasPrefix)
     }
 

@@ -14,6 +14,6 @@ public enum Version {
     /// From here on one machine can keep the runs of both kinds of workflows.
     public static let functionsLevel: UInt32 = 5
 
-    /// From here on a reset can come in pieces.
+    /// From here on a reset can come in pieces, and workers can reset the sticky queue of a run.
     public static let resetsLevel: UInt32 = 6
 }

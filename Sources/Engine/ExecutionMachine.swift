@@ -171,6 +171,8 @@ public final class ExecutionMachine {
         case .resetPiece(let piece):
             try resetPieces.add(piece, change)
             return .done
+        case .resetStickyQueue(let reset):
+            return update(try running(reset.execution), &change) { $0.leaveStickyQueue(&$1) }
         case .adoptFunctions: throw .invalid("the group gives the runs with the command")
         case .pauseActivity(let pause):
             let request = pause.request

@@ -100,6 +100,15 @@ extension Execution {
 
     // MARK: - Handing out
 
+    /// Any worker may take the next task, also one that waits already.
+    func leaveStickyQueue(_ change: inout Change) -> ExecutionResult {
+        if state.sticky != nil, state.workflowTask?.startedIndex == 0 {
+            change.effects.append(.workflowTaskQueued(id.index))
+        }
+        state.sticky = nil
+        return .done
+    }
+
     func startWorkflowTask(
         _ start: ExecutionCommand.StartWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {

@@ -169,6 +169,8 @@ package enum AllTemporalMessages {
         Temporal.CountWorkflowExecutionsResponse.self,
         Temporal.RespondQueryTaskCompletedRequest.self,
         Temporal.RespondQueryTaskCompletedResponse.self,
+        Temporal.ResetStickyTaskQueueRequest.self,
+        Temporal.ResetStickyTaskQueueResponse.self,
         Temporal.ShutdownWorkerRequest.self,
         Temporal.ShutdownWorkerResponse.self,
         Temporal.RecordWorkerHeartbeatRequest.self,

@@ -61,6 +61,8 @@ public enum ExecutionCommand: ComparedByEncoding {
     case adoptFunctions(ExecutionCommand.AdoptFunctions)
     /// From protocol level 6 on.
     case resetPiece(ExecutionCommand.ResetPiece)
+    /// Likewise.
+    case resetStickyQueue(ExecutionCommand.ResetStickyQueue)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -101,6 +103,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 21: self = .reclaimTask(try FieldReader.present(raw.pointee.reclaim_task, "raftoral.engine.ExecutionCommand.reclaim_task"))
         case 22: self = .adoptFunctions(try FieldReader.present(raw.pointee.adopt_functions, "raftoral.engine.ExecutionCommand.adopt_functions"))
         case 23: self = .resetPiece(try FieldReader.present(raw.pointee.reset_piece, "raftoral.engine.ExecutionCommand.reset_piece"))
+        case 24: self = .resetStickyQueue(try FieldReader.present(raw.pointee.reset_sticky_queue, "raftoral.engine.ExecutionCommand.reset_sticky_queue"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -176,6 +179,9 @@ extension ExecutionCommand: ProtobufMessage {
         case .resetPiece(let value):
             raw.pointee.command_case.rawValue = 23
             raw.pointee.reset_piece = writer.present(value)
+        case .resetStickyQueue(let value):
+            raw.pointee.command_case.rawValue = 24
+            raw.pointee.reset_sticky_queue = writer.present(value)
         }
     }
 }
@@ -576,6 +582,31 @@ extension ForgottenRun: ProtobufMessage {
         raw.pointee.run = self.run.rawValue
         raw.pointee.state = writer.bytes(self.state)
         raw.pointee.history = writer.bytes(self.history)
+    }
+}
+
+extension ExecutionCommand {
+    /// The worker has dropped the run from its cache.
+    public struct ResetStickyQueue: Equatable, Sendable {
+        public var execution: Temporal.WorkflowExecution?
+
+        public init(execution: Temporal.WorkflowExecution? = nil) {
+            self.execution = execution
+        }
+    }
+}
+
+extension ExecutionCommand.ResetStickyQueue: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ResetStickyQueue
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__reset_sticky_queue__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            execution: try FieldReader.message(raw.pointee.execution))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.execution = writer.message(self.execution)
     }
 }
 

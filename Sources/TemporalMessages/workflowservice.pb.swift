@@ -2518,6 +2518,71 @@ extension Temporal.RespondQueryTaskCompletedResponse: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct ResetStickyTaskQueueRequest: ComparedByEncoding {
+        public var namespace: String
+        public var execution: Temporal.WorkflowExecution?
+
+        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil) {
+            self.namespace = namespace
+            self.execution = execution
+        }
+    }
+}
+
+extension Temporal.ResetStickyTaskQueueRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ResetStickyTaskQueueRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__reset_sticky_task_queue_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ResetStickyTaskQueueRequest.namespace"),
+            execution: try FieldReader.message(raw.pointee.execution))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.execution = writer.message(self.execution)
+    }
+}
+
+extension Temporal {
+    public struct ResetStickyTaskQueueResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.ResetStickyTaskQueueResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ResetStickyTaskQueueResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__reset_sticky_task_queue_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
     public struct ShutdownWorkerRequest: ComparedByEncoding {
         public var namespace: String
         public var stickyTaskQueue: String
@@ -4453,6 +4518,7 @@ public enum TemporalWorkflowServicePath {
     public static let listWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions"
     public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
     public static let respondQueryTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted"
+    public static let resetStickyTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/ResetStickyTaskQueue"
     public static let shutdownWorker = "/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker"
     public static let recordWorkerHeartbeat = "/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat"
     public static let listWorkers = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkers"

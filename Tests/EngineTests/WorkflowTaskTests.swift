@@ -166,4 +166,16 @@ final class WorkflowTaskTests: XCTestCase {
             XCTAssertTrue(bench.run.state.timers.isEmpty && bench.run.state.activities.isEmpty)
         }
     }
+
+    func test_aWaitingTaskLeavesAStickyQueueThatIsResetOnce() {
+        let bench = Bench()
+        bench.start()
+        bench.complete(bench.take(), cached: true)
+        bench.signal("s")
+        for isQueuedAgain in [true, false] {
+            bench.apply(.resetStickyQueue(.init(execution: bench.run.execution)))
+            XCTAssertNil(bench.run.state.sticky)
+            XCTAssertEqual(bench.effects.contains(.workflowTaskQueued(bench.run.id.index)), isQueuedAgain)
+        }
+    }
 }

@@ -105,6 +105,8 @@ final class AccessTests: XCTestCase {
         for method in ["PollWorkflowTaskQueue", "RespondActivityTaskFailed", "GetSystemInfo", "DescribeNamespace"] {
             XCTAssertTrue(may("wim", method), method)
         }
+        XCTAssertTrue(may("wim", "ResetStickyTaskQueue"))
+        XCTAssertFalse(may("wim", "ResetWorkflowExecution"))
         XCTAssertFalse(may("wim", "StartWorkflowExecution"))
         XCTAssertTrue(may("ada", "ListWorkflowExecutions"))
         XCTAssertFalse(may("ada", "PollWorkflowTaskQueue"))

@@ -33,6 +33,7 @@ typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
 typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
 typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
+typedef struct Raftoral__Engine__ResetStickyQueue Raftoral__Engine__ResetStickyQueue;
 typedef struct Raftoral__Engine__PauseActivity Raftoral__Engine__PauseActivity;
 typedef struct Raftoral__Engine__UnpauseActivity Raftoral__Engine__UnpauseActivity;
 typedef struct Raftoral__Engine__ResetActivity Raftoral__Engine__ResetActivity;
@@ -107,7 +108,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ACTIVITY_OPTIONS = 20,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RECLAIM_TASK = 21,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADOPT_FUNCTIONS = 22,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_PIECE = 23
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_PIECE = 23,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_STICKY_QUEUE = 24
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -149,6 +151,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * from protocol level 6 on
      */
     Raftoral__Engine__ResetPiece *reset_piece;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ResetStickyQueue *reset_sticky_queue;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -356,6 +362,19 @@ struct  Raftoral__Engine__ForgottenRun
 #define RAFTORAL__ENGINE__FORGOTTEN_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__forgotten_run__descriptor) \
     , 0, {0,NULL}, {0,NULL} }
+
+
+/*
+ * The worker has dropped the run from its cache.
+ */
+struct  Raftoral__Engine__ResetStickyQueue
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+};
+#define RAFTORAL__ENGINE__RESET_STICKY_QUEUE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_sticky_queue__descriptor) \
+    , NULL }
 
 
 struct  Raftoral__Engine__PauseActivity
@@ -1212,6 +1231,25 @@ Raftoral__Engine__ForgottenRun *
 void   raftoral__engine__forgotten_run__free_unpacked
                      (Raftoral__Engine__ForgottenRun *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ResetStickyQueue methods */
+void   raftoral__engine__reset_sticky_queue__init
+                     (Raftoral__Engine__ResetStickyQueue         *message);
+size_t raftoral__engine__reset_sticky_queue__get_packed_size
+                     (const Raftoral__Engine__ResetStickyQueue   *message);
+size_t raftoral__engine__reset_sticky_queue__pack
+                     (const Raftoral__Engine__ResetStickyQueue   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__reset_sticky_queue__pack_to_buffer
+                     (const Raftoral__Engine__ResetStickyQueue   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ResetStickyQueue *
+       raftoral__engine__reset_sticky_queue__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__reset_sticky_queue__free_unpacked
+                     (Raftoral__Engine__ResetStickyQueue *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__PauseActivity methods */
 void   raftoral__engine__pause_activity__init
                      (Raftoral__Engine__PauseActivity         *message);
@@ -1877,6 +1915,9 @@ typedef void (*Raftoral__Engine__ForgottenRuns_Closure)
 typedef void (*Raftoral__Engine__ForgottenRun_Closure)
                  (const Raftoral__Engine__ForgottenRun *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ResetStickyQueue_Closure)
+                 (const Raftoral__Engine__ResetStickyQueue *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__PauseActivity_Closure)
                  (const Raftoral__Engine__PauseActivity *message,
                   void *closure_data);
@@ -1997,6 +2038,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__reset_sticky_queue__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pause_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__unpause_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_activity__descriptor;

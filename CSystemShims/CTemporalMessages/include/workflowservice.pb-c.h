@@ -84,6 +84,8 @@ typedef struct Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRespon
 typedef struct Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup;
 typedef struct Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest;
 typedef struct Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse;
 typedef struct Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest;
@@ -904,6 +906,26 @@ struct  Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_QUERY_TASK_COMPLETED_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_STICKY_TASK_QUEUE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor) \
      }
 
 
@@ -2500,6 +2522,44 @@ Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *
 void   temporal__api__workflowservice__v1__respond_query_task_completed_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest methods */
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__init
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest         *message);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *
+       temporal__api__workflowservice__v1__reset_sticky_task_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse methods */
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse         *message);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__reset_sticky_task_queue_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *
+       temporal__api__workflowservice__v1__reset_sticky_task_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__reset_sticky_task_queue_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest methods */
 void   temporal__api__workflowservice__v1__shutdown_worker_request__init
                      (Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest         *message);
@@ -3439,6 +3499,12 @@ typedef void (*Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequ
 typedef void (*Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *message,
                   void *closure_data);
@@ -3676,6 +3742,10 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                        const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
                                        Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse_Closure closure,
                                        void *closure_data);
+  void (*reset_sticky_task_queue)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                  const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
+                                  Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse_Closure closure,
+                                  void *closure_data);
   void (*shutdown_worker)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                           const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
                           Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure closure,
@@ -3790,6 +3860,7 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## list_workflow_executions,\
       function_prefix__ ## count_workflow_executions,\
       function_prefix__ ## respond_query_task_completed,\
+      function_prefix__ ## reset_sticky_task_queue,\
       function_prefix__ ## shutdown_worker,\
       function_prefix__ ## record_worker_heartbeat,\
       function_prefix__ ## list_workers,\
@@ -3914,6 +3985,10 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
                                                                                         Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse_Closure closure,
                                                                                         void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueResponse_Closure closure,
+                                                                                   void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse_Closure closure,
@@ -4054,6 +4129,8 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__coun
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_workflow_executions_response__aggregation_group__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__record_worker_heartbeat_request__descriptor;

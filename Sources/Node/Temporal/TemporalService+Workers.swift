@@ -33,6 +33,13 @@ extension TemporalService {
             ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
     }
 
+    func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
+        guard check(request.namespace, call), require(level: Version.resetsLevel, call) else { return }
+        execute(.resetStickyQueue(.init(execution: request.execution)), for: call) { _ in
+            Temporal.ResetStickyTaskQueueResponse()
+        }
+    }
+
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
         guard let dispatcher = leadingDispatcher(for: call, Path.shutdownWorker, request, in: request.namespace) else {
             return

@@ -32,6 +32,7 @@ protocol TemporalWorkflowServiceHandler {
     func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest)
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest)
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest)
+    func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest)
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest)
     func recordWorkerHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordWorkerHeartbeatRequest)
     func listWorkers(_ call: any ServiceCall, _ request: Temporal.ListWorkersRequest)
@@ -82,6 +83,7 @@ extension TemporalWorkflowServiceHandler {
         server.unary(TemporalWorkflowServicePath.listWorkflowExecutions, Temporal.ListWorkflowExecutionsRequest.self) { self.listWorkflowExecutions($0, $1) }
         server.unary(TemporalWorkflowServicePath.countWorkflowExecutions, Temporal.CountWorkflowExecutionsRequest.self) { self.countWorkflowExecutions($0, $1) }
         server.unary(TemporalWorkflowServicePath.respondQueryTaskCompleted, Temporal.RespondQueryTaskCompletedRequest.self) { self.respondQueryTaskCompleted($0, $1) }
+        server.unary(TemporalWorkflowServicePath.resetStickyTaskQueue, Temporal.ResetStickyTaskQueueRequest.self) { self.resetStickyTaskQueue($0, $1) }
         server.unary(TemporalWorkflowServicePath.shutdownWorker, Temporal.ShutdownWorkerRequest.self) { self.shutdownWorker($0, $1) }
         server.unary(TemporalWorkflowServicePath.recordWorkerHeartbeat, Temporal.RecordWorkerHeartbeatRequest.self) { self.recordWorkerHeartbeat($0, $1) }
         server.unary(TemporalWorkflowServicePath.listWorkers, Temporal.ListWorkersRequest.self) { self.listWorkers($0, $1) }

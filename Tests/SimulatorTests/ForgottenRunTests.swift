@@ -135,38 +135,6 @@ final class ForgottenRunTests: ClusterOfThree {
                 Path.signalWorkflowExecution,
                 Temporal.SignalWorkflowExecutionRequest(
                     workflowExecution: .init(workflowID: "w"), signalName: String(repeating: "s", count: 300)))
-
-            func test_aResetInPiecesSurvivesTheLossOfNodesBetweenThem() throws {
-                let first = try forgetAChain(signalCount: 100)
-                let request = Temporal.ResetWorkflowExecutionRequest(
-                    workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4)
-                let leader = try leader()
-                let proposer = try XCTUnwrap(machines.first { $0 !== leader })
-                let group = try XCTUnwrap(proposer.node?.groups[.firstWorkflows])
-                let machine = try XCTUnwrap(group.executions)
-                caller.end()
-                caller = TestCaller(of: proposer, network)
-                var answer: Result<[UInt8], GRPCStatus>?
-                caller.ask(Path.resetWorkflowExecution, request.encoded()) { answer = $0 }
-                // By then the first ones are in the stores, and no longer in the logs.
-                waitUntil("half of the pieces have come") { machine.resetPieces.all.count >= 60 }
-                let others = machines.indices.filter { machines[$0] !== proposer }
-                for place in others { machines[place].end(losesPower: true) }
-                XCTAssertNil(answer)
-                for place in others {
-                    machines[place] = TestMachine(
-                        disk: machines[place].disk, network: network, host: machines[place].loop.host)
-                    _ = machines[place].start(peers: [proposer.address], untilItLeads: false)
-                }
-                waitUntil("all have applied the reset") { answer != nil && self.areEqual() }
-                _ = try XCTUnwrap(answer).get()
-                XCTAssertEqual(events("w").count { $0 == .workflowExecutionSignaled }, 100)
-                for other in machines {
-                    XCTAssertEqual(other.node?.groups[.firstWorkflows]?.executions?.hasSameState(as: machine), true)
-                }
-                XCTAssertEqual(machine.resetPieces.all, [])
-                XCTAssertEqual(group.resetByteCount, 0)
-            }
         }
         try terminate("w")
         letTimePass(.seconds(61))
@@ -210,5 +178,37 @@ final class ForgottenRunTests: ClusterOfThree {
                 workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4))
         XCTAssertEqual(
             events("w").suffix(3), [.workflowTaskFailed, .workflowExecutionSignaled, .workflowTaskScheduled])
+    }
+
+    func test_aResetInPiecesSurvivesTheLossOfNodesBetweenThem() throws {
+        let first = try forgetAChain(signalCount: 100)
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4)
+        let leader = try leader()
+        let proposer = try XCTUnwrap(machines.first { $0 !== leader })
+        let group = try XCTUnwrap(proposer.node?.groups[.firstWorkflows])
+        let machine = try XCTUnwrap(group.executions)
+        caller.end()
+        caller = TestCaller(of: proposer, network)
+        var answer: Result<[UInt8], GRPCStatus>?
+        caller.ask(Path.resetWorkflowExecution, request.encoded()) { answer = $0 }
+        // By then the first ones are in the stores, and no longer in the logs.
+        waitUntil("half of the pieces have come") { machine.resetPieces.all.count >= 60 }
+        let others = machines.indices.filter { machines[$0] !== proposer }
+        for place in others { machines[place].end(losesPower: true) }
+        XCTAssertNil(answer)
+        for place in others {
+            machines[place] = TestMachine(
+                disk: machines[place].disk, network: network, host: machines[place].loop.host)
+            _ = machines[place].start(peers: [proposer.address], untilItLeads: false)
+        }
+        waitUntil("all have applied the reset") { answer != nil && self.areEqual() }
+        _ = try XCTUnwrap(answer).get()
+        XCTAssertEqual(events("w").count { $0 == .workflowExecutionSignaled }, 100)
+        for other in machines {
+            XCTAssertEqual(other.node?.groups[.firstWorkflows]?.executions?.hasSameState(as: machine), true)
+        }
+        XCTAssertEqual(machine.resetPieces.all, [])
+        XCTAssertEqual(group.resetByteCount, 0)
     }
 }

@@ -449,6 +449,7 @@ public final class Node {
         backups.close()
         images.close()
         links.close()
+        leaderChannels.close()
         listener.close()
         server.drain(grace: 0) {}
         durableLog.close { [self, dataDirectory] in

@@ -272,7 +272,10 @@ package final class SnapshotReceiver<Group: SnapshotGroup> {
         node.environment.work.perform(body) { [self] output in
             workCount -= 1
             if onIdle == nil { completion(output) }
-            if workCount == 0 { onIdle?() }
+            guard workCount == 0, let end = onIdle else { return }
+            // It holds the node, which holds this.
+            onIdle = {}
+            end()
         }
     }
 

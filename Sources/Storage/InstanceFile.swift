@@ -56,7 +56,10 @@ public final class InstanceFile {
             }
         } completion: { [self] result in
             isSaving = false
-            if let closing { closing() } else { completion(result) }
+            guard let end = closing else { return completion(result) }
+            // It holds the owner of this file.
+            closing = {}
+            end()
         }
     }
 

@@ -62,4 +62,31 @@ final class ReleasedHandleTests: XCTestCase {
         await node.shutdown()
         await thread.end()
     }
+
+    func testAContextThatOutlivesItsNodeThrows() async throws {
+        let thread = try LoopThread()
+        let (contexts, keep) = AsyncStream.makeStream(of: WorkflowContext.self)
+        let released = expectation(description: "the node is released")
+        do {
+            let node = try await TestNodes(loop: thread.loop).start(
+                bootstrap: true,
+                workflows: { workflows in
+                    workflows.register("w") { (context, number: Int) in
+                        keep.yield(context)
+                        return number
+                    }
+                })
+            let _: Int = try await node.run("w", input: 1)
+            try await node.call {
+                $0.onStop = { [witness = Witness(thread.loop, released)] _ in withExtendedLifetime(witness) {} }
+            }
+            await node.shutdown()
+        }
+        await fulfillment(of: [released], timeout: 60)
+        for await context in contexts.prefix(1) {
+            let result = try? await context.step("late") { 1 }
+            XCTAssertNil(result)
+        }
+        await thread.end()
+    }
 }

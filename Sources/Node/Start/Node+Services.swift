@@ -18,8 +18,8 @@ extension Node {
                 guard let self, let group = groups[id] else { return completion(.failed(.shuttingDown)) }
                 proposeForRuntime(command, in: group, completion: completion)
             }
-            runtimes[group.id]?.onMessage = { [weak self, unowned group] run, reason in
-                guard let run = group.workflows?.run(run) else { return }
+            runtimes[group.id]?.onMessage = { [weak self, weak group] run, reason in
+                guard let run = group?.workflows?.run(run) else { return }
                 self?.log(.warning, "a run does not advance", of: run, ["reason": "\(reason)"])
             }
             runtimes[group.id]?.onFull = { [weak self] in
@@ -28,8 +28,8 @@ extension Node {
                     .warning, "runs wait for a place to execute",
                     ["executing": "\(limits.workflow.executingRunCountMax)", "limit": "workflow.executingRunCountMax"])
             }
-            runtimes[group.id]?.onMisuse = { [weak self, unowned group] run, reason in
-                guard let run = group.workflows?.run(run) else { return }
+            runtimes[group.id]?.onMisuse = { [weak self, weak group] run, reason in
+                guard let run = group?.workflows?.run(run) else { return }
                 self?.log(.warning, "a call of a workflow did nothing", of: run, ["reason": "\(reason)"])
             }
         }

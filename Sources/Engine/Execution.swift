@@ -26,7 +26,7 @@ public final class Execution {
     /// Events that a store has, or has been given.
     var storedEventCount: Int64 = 0
     /// Of the payloads of buffered events.
-    private var bufferedByteCount = 0
+    private(set) var bufferedByteCount = 0
     /// Of what rarely changes.
     private var requestByteCount = 0
 

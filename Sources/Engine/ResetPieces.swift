@@ -23,7 +23,7 @@ public struct ResetPieces: Equatable {
                 index: change.index, timeMilliseconds: change.now, runID: piece.runID, content: piece.content))
     }
 
-    /// The forgotten runs of the reset, whether they came in pieces or with it.
+    /// The forgotten runs of the reset: those that came in pieces, then those that came with it.
     mutating func takeRuns(of reset: ExecutionCommand.Reset) throws(ExecutionRejection) -> [ForgottenRun] {
         guard reset.pieceByteCount > 0 else { return reset.forgotten }
         let own = all.filter { $0.runID == reset.runID }
@@ -34,8 +34,11 @@ public struct ResetPieces: Equatable {
         guard bytes.count == reset.pieceByteCount, let whole = try? ForgottenRuns(decoding: bytes) else {
             throw .outdated
         }
-        return whole.runs
+        return whole.runs + reset.forgotten
     }
+
+    /// From then on any command drops all pieces. Nil: there are none.
+    public var expiresMilliseconds: Int64? { all.last.map { $0.timeMilliseconds &+ Self.silenceMillisecondsMax &+ 1 } }
 
     mutating func dropAbandoned(at milliseconds: Int64) {
         guard !all.isEmpty else { return }
@@ -62,13 +65,10 @@ extension ForgottenRun {
     }
 
     /// Of a run that continued the base run, a reset needs only what it applies again, and which run came next.
-    public init(successor run: Execution) {
+    public init(successor run: Execution, for request: Temporal.ResetWorkflowExecutionRequest) {
         let history = run.history
-        let reapplied: [Temporal.EventType?] = [
-            .workflowExecutionSignaled, .workflowExecutionUpdateAdmitted, .workflowExecutionUpdateAccepted,
-        ]
         var events: [UInt8] = []
-        for id in 1..<history.count where reapplied.contains(history.event(id)?.eventType) {
+        for id in 1..<history.count where request.reapplies(history.event(id)?.eventType ?? .unspecified) {
             events += history.slice(from: id, through: id)
         }
         // The real last event has the input of the next run, which may be large. That of the last run is not read.

@@ -25,6 +25,7 @@ extension ExecutionMachine {
         }
         try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
         try requireChildren(of: base, before: finishID)
+        try requireRoom(for: chain, request)
         var restored = base.restored(before: finishID, reset, change)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
@@ -45,7 +46,7 @@ extension ExecutionMachine {
                 for id in (later === base ? finishID : 1)...later.history.count {
                     guard let event = later.history.event(id)?.attributes else { continue }
                     if later === base { run.reapply(answer: event, change) }
-                    run.reapply(input: event, request, change)
+                    if request.reapplies(event.eventType) { run.reapply(input: event, change) }
                 }
             }
             for child in run.state.children { report(child, to: run, &change) }
@@ -76,6 +77,33 @@ extension ExecutionMachine {
             next = run.continuedRunID
         }
         return chain
+    }
+
+    /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
+    private func requireRoom(for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest)
+        throws(ExecutionRejection)
+    {
+        let finishID = request.workflowTaskFinishEventID
+        // With room for the events of the reset itself, and of the first workflow task.
+        var count = finishID + 8
+        var byteCount =
+            chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + (64 << 10)
+        for run in chain {
+            let isBase = run === chain[0]
+            for id in (isBase ? finishID : 1)...run.history.count {
+                guard let event = run.history.event(id)?.attributes else { continue }
+                let isAnswer = isBase && (event.answeredMessage ?? event.endedChild ?? finishID) < finishID
+                guard isAnswer || request.reapplies(event.eventType) else { continue }
+                count += 1
+                byteCount += run.history.slice(from: id, through: id).count
+            }
+            count += Int64(run.state.bufferedEvents.count)
+            byteCount += run.bufferedByteCount
+        }
+        guard count >= Execution.eventCountMax || byteCount >= Execution.historyByteCountMax else { return }
+        throw .precondition(
+            "the new run of workflow '\(chain[0].request.workflowID)' would begin with \(count) events of \(byteCount) bytes, "
+                + "more than a history may have: reset a later run, or exclude signals or updates")
     }
 
     // MARK: - Children
@@ -199,15 +227,10 @@ extension Execution {
     }
 
     /// A signal, or an update, which is validated and carried out again.
-    fileprivate func reapply(
-        input: Temporal.HistoryEvent.Attributes, _ reset: Temporal.ResetWorkflowExecutionRequest,
-        _ change: borrowing Change
-    ) {
-        guard reset.resetReapplyType != .none else { return }
+    fileprivate func reapply(input: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
         let bytes: [UInt8]
         switch input {
-        case .workflowExecutionSignaledEventAttributes(let signal)
-        where !reset.resetReapplyExcludeTypes.contains(.signal):
+        case .workflowExecutionSignaledEventAttributes(let signal):
             if !signal.requestID.isEmpty { state.signalRequestIDs.append(signal.requestID) }
             append(input, change)
             return
@@ -215,12 +238,24 @@ extension Execution {
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
         default: return
         }
-        guard reset.resetReapplyType != .signal, !reset.resetReapplyExcludeTypes.contains(.update),
-            let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
+        guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
             !state.updates.contains(where: { $0.updateID == updateID })
         else { return }
         let eventID = append(
             .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
         state.updates.append(WorkflowUpdate(updateID: updateID, request: request, admittedEventID: eventID))
+    }
+}
+
+extension Temporal.ResetWorkflowExecutionRequest {
+    /// Whether the new run gets such an event from after the reset point.
+    func reapplies(_ event: Temporal.EventType) -> Bool {
+        guard resetReapplyType != .none else { return false }
+        switch event {
+        case .workflowExecutionSignaled: return !resetReapplyExcludeTypes.contains(.signal)
+        case .workflowExecutionUpdateAdmitted, .workflowExecutionUpdateAccepted:
+            return resetReapplyType != .signal && !resetReapplyExcludeTypes.contains(.update)
+        default: return false
+        }
     }
 }

@@ -444,7 +444,7 @@ extension ExecutionCommand {
         public var request: Temporal.ResetWorkflowExecutionRequest
         /// Of the run and those that continued it, the ones that the machine has forgotten.
         public var forgotten: [ForgottenRun]
-        /// Not 0: `forgotten` came before, in pieces of so many bytes in all.
+        /// Of the pieces that came before, with the runs that precede `forgotten`.
         public var pieceByteCount: UInt64
 
         public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0) {

@@ -83,7 +83,9 @@ final class ResetPieceTests: XCTestCase {
         bench.start("last")
         bench.complete(bench.take("last"), .done)
         XCTAssertNil(bench.machine.run(workflowID: "w"))
-        let successors = chain.dropFirst().map(ForgottenRun.init(successor:))
+        let successors = chain.dropFirst().map { ForgottenRun(successor: $0, for: .init()) }
+        let bare = ForgottenRun(successor: chain[1], for: .init(resetReapplyExcludeTypes: [.signal]))
+        XCTAssertEqual(EventLog(bare.history)?.count, 1)
         XCTAssertEqual(successors.map { EventLog($0.history)?.count }, [2, 2])
         let request = Temporal.ResetWorkflowExecutionRequest(
             workflowExecution: chain[0].execution, workflowTaskFinishEventID: 4)

@@ -230,4 +230,25 @@ final class ResetTests: XCTestCase {
             .reset(.init(runID: "reset", request: .init(workflowExecution: first, workflowTaskFinishEventID: 4))))
         XCTAssertEqual(bench.run("c").state.status, .terminated)
     }
+
+    func test_aResetWhoseSignalsFitIntoNoHistoryLeavesTheWorkflowRunning() {
+        bench.start()
+        var request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: bench.run.execution, workflowTaskFinishEventID: 4)
+        let signal = Temporal.SignalWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w"), signalName: "s", input: [UInt8](repeating: 0, count: 2_000_000))
+        for _ in 0..<2 {
+            bench.now += 1_000
+            bench.complete(bench.take(), .continued)
+            for _ in 0..<14 { bench.apply(.signal(.init(request: signal))) }
+        }
+        let live = bench.run
+        let result = bench.apply(.reset(.init(runID: "reset", request: request)))
+        guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
+        XCTAssertTrue(live.isRunning)
+        request.resetReapplyExcludeTypes = [.signal]
+        bench.apply(.reset(.init(runID: "reset", request: request)))
+        XCTAssertEqual(bench.run.state.runID, "reset")
+        XCTAssertTrue(bench.run.isRunning)
+    }
 }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
@@ -124,7 +125,8 @@ final class ForgottenRunTests: ClusterOfThree {
     }
 
     /// The workflow `w` continues as new, gets signals, ends and is forgotten. Returns the id of its first run.
-    private func forgetAChain(signalCount: Int = 1) throws -> String {
+    /// - Parameter keepsLastRun: it continues once more, and that run is the next to be forgotten.
+    private func forgetAChain(signalCount: Int = 1, keepsLastRun: Bool = false) throws -> String {
         waitUntil("the cluster serves workers") {
             (self.machines[0].node?.membership.state.protocolLevel ?? 0) >= Version.executionsLevel
         }
@@ -136,13 +138,14 @@ final class ForgottenRunTests: ClusterOfThree {
                 Temporal.SignalWorkflowExecutionRequest(
                     workflowExecution: .init(workflowID: "w"), signalName: String(repeating: "s", count: 300)))
         }
+        if keepsLastRun { try work(.continueAsNewWorkflowExecutionCommandAttributes(.init())) }
         try terminate("w")
         letTimePass(.seconds(61))
-        for id in ["a", "b"] {
+        for id in keepsLastRun ? ["a"] : ["a", "b"] {
             try start(id)
             try terminate(id)
         }
-        XCTAssertEqual(events("w"), [])
+        XCTAssertEqual(events("w").isEmpty, !keepsLastRun)
         return first.runID
     }
 
@@ -210,5 +213,30 @@ final class ForgottenRunTests: ClusterOfThree {
         }
         XCTAssertEqual(machine.resetPieces.all, [])
         XCTAssertEqual(group.resetByteCount, 0)
+    }
+
+    /// Returns the first node's machine once it has a piece.
+    private func beginReset(of runID: String) throws -> ExecutionMachine {
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "w", runID: runID), workflowTaskFinishEventID: 4)
+        caller.ask(Path.resetWorkflowExecution, request.encoded())
+        let machine = try XCTUnwrap(machines[0].node?.groups[.firstWorkflows]?.executions)
+        waitUntil("a piece has come") { !machine.resetPieces.all.isEmpty }
+        return machine
+    }
+
+    func test_aResetTakesAlongARunThatIsForgottenBetweenItsPieces() throws {
+        _ = try beginReset(of: forgetAChain(signalCount: 30, keepsLastRun: true))
+        try start("b")
+        try terminate("b")
+        XCTAssertEqual(events("w"), [])
+        waitUntil("it is reset") { self.events("w").count { $0 == .workflowExecutionSignaled } == 30 }
+    }
+
+    func test_piecesOfACancelledResetExpireInAnIdleCluster() throws {
+        let machine = try beginReset(of: forgetAChain(signalCount: 30))
+        caller.end()
+        waitUntil("they are dropped") { machine.resetPieces.all.isEmpty }
+        XCTAssertEqual(events("w"), [])
     }
 }

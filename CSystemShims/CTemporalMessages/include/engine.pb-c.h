@@ -305,7 +305,7 @@ struct  Raftoral__Engine__ResetExecution
   size_t n_forgotten;
   Raftoral__Engine__ForgottenRun **forgotten;
   /*
-   * not 0: `forgotten` came before, in pieces of so many bytes in all
+   * of the pieces that came before, with the runs that precede `forgotten`
    */
   uint64_t piece_byte_count;
 };

@@ -48,11 +48,14 @@ extension Node {
 
     /// The leader proposes that runs advance in which something is due.
     func advanceExecutions(of group: RaftGroup) {
-        guard group.isLeader, let machine = group.executions, let next = machine.nextDeadlineMilliseconds else {
-            return
+        guard group.isLeader, group.advancesUnderWay == 0, let machine = group.executions else { return }
+        if let end = machine.resetPieces.expiresMilliseconds, end <= stampMilliseconds(for: group) {
+            // No run has the index 0: the command only tells the time.
+            advance(0, afterLookingUp: nil, in: group)
         }
+        guard let next = machine.nextDeadlineMilliseconds else { return }
         let time = stampMilliseconds(for: group)
-        guard next <= time, group.advancesUnderWay == 0 else { return }
+        guard next <= time else { return }
         let countMax = limits.node.timerBatchCountMax
         for run in machine.dueRuns(at: time, limit: countMax) {
             // Each child begins with an entry of its own.

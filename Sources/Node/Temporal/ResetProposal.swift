@@ -29,11 +29,11 @@ final class ResetProposal {
     deinit { service.group.resetByteCount -= byteCount }
 
     /// Adds the run if the machine has forgotten it, and likewise the runs that have continued it as new. Then proposes.
-    func collect(_ execution: Temporal.WorkflowExecution?, _ machine: ExecutionMachine) {
-        guard !call.isCancelled else { return }
+    func collect(_ execution: Temporal.WorkflowExecution?) {
+        guard !call.isCancelled, let machine = service.group.executions else { return }
         service.find(execution, machine, call) { [self] run in
-            guard machine.run(run.id.index) == nil else { return propose() }
-            let forgotten = reset.forgotten.isEmpty ? ForgottenRun(base: run) : ForgottenRun(successor: run)
+            guard machine.run(run.id.index) == nil else { return propose(upTo: run.execution) }
+            let forgotten = byteCount == 0 ? ForgottenRun(base: run) : ForgottenRun(successor: run, for: reset.request)
             reset.forgotten.append(forgotten)
             // The rest of its encoding takes less than 32 bytes.
             byteCount += forgotten.state.count + forgotten.history.count + 32
@@ -46,28 +46,31 @@ final class ResetProposal {
             guard service.group.resetByteCount <= ResetPieces.byteCountMax else {
                 return ExecutionRejection.tooManyResets.fail(call)
             }
-            guard let next = run.continuedRunID else { return propose() }
-            collect(.init(workflowID: run.request.workflowID, runID: next), machine)
+            guard let next = run.continuedRunID else { return propose(upTo: nil) }
+            collect(.init(workflowID: run.request.workflowID, runID: next))
         }
     }
 
-    private func propose() {
-        guard byteCount > pieceByteCount else { return finish() }
-        guard service.require(level: Version.resetsLevel, call) else { return }
+    /// - Parameter remembered: the next run of the chain. The machine may forget it while the pieces are on their way.
+    private func propose(upTo remembered: Temporal.WorkflowExecution?) {
         let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
+        guard bytes.count > pieceByteCount else { return finish() }
+        guard service.require(level: Version.resetsLevel, call) else { return }
         reset.forgotten = []
-        reset.pieceByteCount = UInt64(bytes.count)
-        proposePieces(bytes[...])
+        // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
+        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
     }
 
     /// One after the other: proposals that are repeated for a new leader may change their order.
-    private func proposePieces(_ rest: ArraySlice<UInt8>) {
+    private func proposePieces(_ rest: ArraySlice<UInt8>, completion: @escaping () -> Void) {
         guard !call.isCancelled else { return }
-        guard !rest.isEmpty else { return finish() }
+        guard !rest.isEmpty else { return completion() }
         let piece = ExecutionCommand.ResetPiece(
-            runID: reset.runID, offset: UInt64(rest.startIndex), content: Array(rest.prefix(pieceByteCount)))
+            runID: reset.runID, offset: reset.pieceByteCount, content: Array(rest.prefix(pieceByteCount)))
+        reset.pieceByteCount += UInt64(piece.content.count)
         service.node.propose(.resetPiece(piece), to: service.group) { [self] result in
-            if service.succeeded(result, call) != nil { proposePieces(rest.dropFirst(pieceByteCount)) }
+            guard service.succeeded(result, call) != nil else { return }
+            proposePieces(rest.dropFirst(pieceByteCount), completion: completion)
         }
     }
 

@@ -11,7 +11,7 @@ extension TemporalService {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
-        read(for: call) { ResetProposal(reset, for: call, self).collect(request.workflowExecution, $0) }
+        read(for: call) { _ in ResetProposal(reset, for: call, self).collect(request.workflowExecution) }
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {

@@ -49,12 +49,16 @@ public struct Exposition {
     ) {
         add(name, help, .histogram) {
             let (counts, sum) = histogram.state
+            let pairs = Self.pairs(labels)
+            let bucket = "\(name)_bucket{\(pairs)\(labels.isEmpty ? "" : ",")le=\""
             var text = ""
+            text.reserveCapacity((counts.count + 2) * (bucket.utf8.count + 16))
             var below: UInt64 = 0
             for (index, count) in counts.enumerated() {
                 below += count
                 let bound = index < histogram.bounds.count ? Self.text(histogram.bounds[index]) : "+Inf"
-                text += "\(name)_bucket\(Self.text(labels + [("le", bound)])) \(below)\n"
+                text += bucket
+                text += "\(bound)\"} \(below)\n"
             }
             text += "\(name)_sum\(Self.text(labels)) \(Self.text(sum))\n"
             text += "\(name)_count\(Self.text(labels)) \(below)\n"
@@ -63,13 +67,14 @@ public struct Exposition {
     }
 
     private mutating func add(_ name: String, _ help: String, _ kind: Kind, _ samples: () -> String) {
-        guard let family = families[name] else {
+        // Only its kind: with a copy of the family, each append would copy all its text.
+        guard let known = families[name]?.kind else {
             order.append(name)
             let header = "# HELP \(name) \(Self.escaped(help, quote: false))\n# TYPE \(name) \(kind.rawValue)\n"
             families[name] = Family(kind: kind, text: header + samples())
             return
         }
-        if family.kind == kind { families[name]?.text += samples() }
+        if known == kind { families[name]?.text += samples() }
     }
 
     public var text: String { order.compactMap { families[$0]?.text }.joined() }
@@ -84,9 +89,11 @@ public struct Exposition {
     }
 
     private static func text(_ labels: MetricLabels) -> String {
-        guard !labels.isEmpty else { return "" }
-        let pairs = labels.map { "\($0.name)=\"\(escaped($0.value, quote: true))\"" }
-        return "{\(pairs.joined(separator: ","))}"
+        labels.isEmpty ? "" : "{\(pairs(labels))}"
+    }
+
+    private static func pairs(_ labels: MetricLabels) -> String {
+        labels.map { "\($0.name)=\"\(escaped($0.value, quote: true))\"" }.joined(separator: ",")
     }
 
     private static func escaped(_ text: String, quote: Bool) -> String {

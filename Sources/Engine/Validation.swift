@@ -68,6 +68,8 @@ public enum Validation {
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
     private static func run(_ run: Temporal.StartWorkflowExecutionRequest) -> String? {
+        // The length first: every node parses the schedule on its event loop, for each run.
+        if let problem = name(run.cronSchedule, "CronSchedule") { return problem }
         if !run.cronSchedule.isEmpty, CronSchedule(run.cronSchedule) == nil {
             return
                 "Invalid CronSchedule: it has 5 fields that name a possible time in UTC, or is one like @daily or @every 90s."

@@ -81,4 +81,12 @@ final class CronScheduleTests: XCTestCase {
         bench.terminate()
         XCTAssertEqual(bench.machine.runningCount, 0)
     }
+
+    func test_aScheduleHasAtMostAThousandBytes() {
+        var request = Bench().request
+        request.cronSchedule = String(repeating: "1,", count: 495) + "10 * * * *"
+        XCTAssertNil(Validation.start(request))
+        request.cronSchedule += " "
+        XCTAssertEqual(Validation.start(request)?.hasPrefix("CronSchedule"), true)
+    }
 }

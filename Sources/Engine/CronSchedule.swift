@@ -1,3 +1,5 @@
+import RaftoralTemporalMessages
+
 /// When the runs of a workflow begin: `minute hour day-of-month month day-of-week`, `@daily` and the like, or `@every 90s`.
 /// Times are UTC: every node has to find the same ones, whatever time zones it knows.
 public struct CronSchedule: Equatable, Sendable {
@@ -90,8 +92,7 @@ public struct CronSchedule: Equatable, Sendable {
             total += (count * unit).rounded()
             rest = rest[name.endIndex...]
         }
-        // Up to 1,000 years, as for timers.
-        return total > 0 ? Int64(min(total, 31_557_600_000_000)) : nil
+        return total > 0 ? Int64(min(total, Double(Temporal.Duration.secondsMax * 1_000))) : nil
     }
 
     /// The first time after `milliseconds`. Nil: there is none in eight years.

@@ -1,9 +1,12 @@
 import RaftoralTemporalMessages
 
 extension Temporal.Duration {
-    /// Rounded up; at most 1,000 years, so that a time plus several is a valid timestamp, which ends with the year 9999.
+    /// 1,000 years, so that a time plus several is a valid timestamp, which ends with the year 9999.
+    static let secondsMax: Int64 = 31_557_600_000
+
+    /// Rounded up; at most `secondsMax`.
     public var milliseconds: Int64 {
-        let whole = min(max(seconds, 0), 31_557_600_000) * 1_000
+        let whole = min(max(seconds, 0), Self.secondsMax) * 1_000
         return whole + (Int64(max(nanos, 0)) + 999_999) / 1_000_000
     }
 

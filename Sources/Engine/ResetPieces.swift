@@ -6,7 +6,7 @@ public struct ResetPieces: Equatable {
     /// Of all resets together. The largest history fits twice, so a reset can be repeated while its first pieces are still here.
     public static let byteCountMax = 128 << 20
     /// The pieces of a reset are dropped when no further one has come for this long: their proposer has given up, or is lost.
-    static let silenceMillisecondsMax: Int64 = 30_000
+    static let idleTimeoutMilliseconds: Int64 = 30_000
 
     /// In the order of the log.
     public private(set) var all: [StoredResetPiece] = []
@@ -38,11 +38,11 @@ public struct ResetPieces: Equatable {
     }
 
     /// From then on any command drops all pieces. Nil: there are none.
-    public var expiresMilliseconds: Int64? { all.last.map { $0.timeMilliseconds &+ Self.silenceMillisecondsMax &+ 1 } }
+    public var expiresMilliseconds: Int64? { all.last.map { $0.timeMilliseconds &+ Self.idleTimeoutMilliseconds &+ 1 } }
 
     mutating func dropAbandoned(at milliseconds: Int64) {
         guard !all.isEmpty else { return }
-        let live = Set(all.filter { milliseconds &- $0.timeMilliseconds <= Self.silenceMillisecondsMax }.map(\.runID))
+        let live = Set(all.filter { milliseconds &- $0.timeMilliseconds <= Self.idleTimeoutMilliseconds }.map(\.runID))
         all.removeAll { !live.contains($0.runID) }
     }
 }

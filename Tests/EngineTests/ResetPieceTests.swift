@@ -35,10 +35,10 @@ final class ResetPieceTests: XCTestCase {
 
     func test_piecesTakeEffectWithTheirReset() {
         send(bytes[..<50])
-        bench.now += ResetPieces.silenceMillisecondsMax
+        bench.now += ResetPieces.idleTimeoutMilliseconds
         send([1, 2, 3], for: "another")
         send(bytes[50...])
-        bench.now += ResetPieces.silenceMillisecondsMax
+        bench.now += ResetPieces.idleTimeoutMilliseconds
         XCTAssertNil(bench.machine.run(workflowID: "w"))
         reset()
         XCTAssertEqual(
@@ -56,7 +56,7 @@ final class ResetPieceTests: XCTestCase {
 
     func test_piecesOfALostProposerAreDropped() {
         send(bytes[...])
-        bench.now += ResetPieces.silenceMillisecondsMax + 1
+        bench.now += ResetPieces.idleTimeoutMilliseconds + 1
         bench.start("third")
         XCTAssertEqual(bench.machine.resetPieces.all, [])
         XCTAssertEqual(reset(), .refused(.outdated))

@@ -404,11 +404,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     10,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, _memo_case),
     offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, memo),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -416,11 +416,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     11,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, _search_attributes_case),
     offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, search_attributes),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {

@@ -5711,11 +5711,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
     1,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse, _history_case),
     offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse, history),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -5943,11 +5943,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
     1,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse, _history_case),
     offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse, history),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -6194,11 +6194,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     8,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse, _history_case),
     offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse, history),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {

@@ -96,7 +96,9 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
         raw.pointee.parent_execution = writer.message(self.parentExecution)
         raw.pointee.execution_time = writer.message(self.executionTime)
         raw.pointee.memo = writer.bytes(self.memo)
+        raw.pointee._memo_case.rawValue = 10
         raw.pointee.search_attributes = writer.bytes(self.searchAttributes)
+        raw.pointee._search_attributes_case.rawValue = 11
         raw.pointee.task_queue = writer.text(self.taskQueue)
         raw.pointee.state_transition_count = self.stateTransitionCount
         raw.pointee.history_size_bytes = self.historySizeBytes

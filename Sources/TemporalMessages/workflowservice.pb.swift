@@ -732,6 +732,7 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.history = writer.bytes(self.history)
+        raw.pointee._history_case.rawValue = 1
         raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
     }
 }
@@ -867,6 +868,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseResponse: ProtobufMessage {
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.history = writer.bytes(self.history)
+        raw.pointee._history_case.rawValue = 1
         raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
     }
 }
@@ -991,6 +993,7 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
         raw.pointee.attempt = self.attempt
         raw.pointee.backlog_count_hint = self.backlogCountHint
         raw.pointee.history = writer.bytes(self.history)
+        if raw.pointee.history.len > 0 || !self.taskToken.isEmpty { raw.pointee._history_case.rawValue = 8 }
         raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
         raw.pointee.query = writer.bytes(self.query)
         raw.pointee.workflow_execution_task_queue = writer.message(self.workflowExecutionTaskQueue)

@@ -55,3 +55,24 @@ def test_a_namespace_keeps_names_apart(generate):
 def test_a_field_that_is_nowhere_needed_is_left_out(generate):
     _, swift = generate("message One { string old = 1 [deprecated = true]; }")
     assert "old" not in swift
+
+
+def test_a_field_that_is_always_sent_keeps_its_type(generate):
+    table = TABLE + '[some.always_sent]\nTask = { fields = "history kind", with = "token" }\n'
+    error, swift = generate("message Kind {}\nmessage Task { bytes token = 1; optional bytes history = 2; Kind kind = 3; }", table)
+    assert error == ""
+    assert "public init(token: [UInt8] = [], history: [UInt8] = [], kind: Kind? = nil)" in swift
+    assert swift.count("|| !self.token.isEmpty {") == 2
+
+
+@pytest.mark.parametrize(
+    ("rule", "problem"),
+    [
+        ('Tusk = { fields = "history" }', "always_sent names Tusk, but 0 messages have this name"),
+        ('Task = { fields = "token" }', "Task.token is always sent: declare it as a message or as `optional bytes`"),
+        ('Task = { fields = "history", with = "taken" }', "always_sent of Task depends on taken: declare that field as bytes"),
+    ],
+)
+def test_a_field_that_cannot_be_always_sent_is_refused(generate, rule, problem):
+    error, _ = generate("message Task { bytes token = 1; optional bytes history = 2; }", f"{TABLE}[some.always_sent]\n{rule}\n")
+    assert problem in error

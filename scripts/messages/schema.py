@@ -28,6 +28,8 @@ class Section:
     required: list[str] = field(default_factory=list)
     defaults: dict[str, str] = field(default_factory=dict)
     joined: list[dict[str, str]] = field(default_factory=list)
+    # By message: the `fields` that are sent also when they are empty, and optionally the field `with` which they are sent.
+    always_sent: dict[str, dict[str, str]] = field(default_factory=dict)
 
 
 class Schema:
@@ -55,6 +57,9 @@ class Schema:
         self.refuse_equal_names()
         for message in self.messages.values():
             self.refuse_cycles(message, [])
+        self.always_sent = {
+            self.message_with(name, rule): rule for section in self.sections.values() for name, rule in section.always_sent.items()
+        }
 
     # What is named
 
@@ -109,6 +114,20 @@ class Schema:
                 if item.type_name not in self.messages:
                     raise SchemaError(f"{message.full_name}.{item.name}: there is no generated {item.type_name}")
                 self.refuse_cycles(self.messages[item.type_name], [*path, message.full_name])
+
+    def message_with(self, name: str, rule: dict[str, str]) -> str:
+        """The full name of the message that a rule of `always_sent` speaks of."""
+        found = [message for message in self.messages.values() if message.full_name == f"{message.package}.{name}"]
+        if len(found) != 1:
+            raise SchemaError(f"always_sent names {name}, but {len(found)} messages have this name")
+        fields = {item.name: item for item in found[0].fields if not item.is_repeated}
+        for wanted in rule["fields"].split():
+            item = fields.get(wanted)
+            if not item or (item.type, item.oneof) not in ((proto.MESSAGE, None), (proto.BYTES, f"_{wanted}")):
+                raise SchemaError(f"{name}.{wanted} is always sent: declare it as a message or as `optional bytes`")
+        if "with" in rule and rule["with"] not in (item.name for item in fields.values() if item.type == proto.BYTES):
+            raise SchemaError(f"always_sent of {name} depends on {rule['with']}: declare that field as bytes")
+        return found[0].full_name
 
     def lookup(self, message: proto.Message, item: proto.Field, table: dict[str, str]) -> str | None:
         """The entry of `Message.field`, of a message around it, or of the field wherever it is."""

@@ -145,6 +145,8 @@ class Values:
                 if group["name"] not in seen:
                     properties.append(self.joined_property(message, group))
                 seen.add(group["name"])
+            elif item.name in self.schema.always_sent.get(message.full_name, {}).get("fields", "").split():
+                properties.append(self.always_sent_property(message, item))
             elif item.oneof is None:
                 properties.append(self.plain_property(message, item))
             elif item.oneof not in seen:
@@ -194,6 +196,19 @@ class Values:
         store = (element.write_always or element.write).format(value="element")
         write = f"writer.list({value}) {{ element in {store} }}"
         return Property(name, coding, [f"{count} = {value}.count", f"{c} = {write}"], read, item.comment)
+
+    def always_sent_property(self, message: proto.Message, item: proto.Field) -> Property:
+        """A submessage whose presence the receiver relies on. It has the Swift type that it would have otherwise."""
+        plain = self.plain_property(message, item)
+        c = f"raw.pointee.{c_field(item.name)}"
+        if item.type == proto.BYTES:
+            send, has_value = f"raw.pointee._{item.name.lower()}_case.rawValue = {item.number}", f"{c}.len > 0"
+        else:
+            send, has_value = f"{c} = {c} ?? writer.present({self.schema.swift[item.type_name]}())", f"{c} != nil"
+        if name := self.schema.always_sent[message.full_name].get("with"):
+            (other,) = (other for other in message.fields if other.name == name)
+            send = f"if {has_value} || !self.{self.schema.property_name(message, other)}.isEmpty {{ {send} }}"
+        return replace(plain, stores=[*plain.stores, send])
 
     def map_property(self, message: proto.Message, item: proto.Field, entry: proto.Message) -> Property:
         name = self.schema.property_name(message, item)

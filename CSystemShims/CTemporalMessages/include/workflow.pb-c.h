@@ -34,6 +34,18 @@ typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manu
 
 /* --- messages --- */
 
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO_MEMO = 10
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__CASE)
+} Temporal__Api__Workflow__V1__WorkflowExecutionInfo__MemoCase;
+
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES_SEARCH_ATTRIBUTES = 11
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__CASE)
+} Temporal__Api__Workflow__V1__WorkflowExecutionInfo__SearchAttributesCase;
+
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
 {
   ProtobufCMessage base;
@@ -46,8 +58,6 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   char *parent_namespace_id;
   Temporal__Api__Common__V1__WorkflowExecution *parent_execution;
   Temporal__Api__Common__V1__Timestamp *execution_time;
-  ProtobufCBinaryData memo;
-  ProtobufCBinaryData search_attributes;
   char *task_queue;
   int64_t state_transition_count;
   int64_t history_size_bytes;
@@ -55,10 +65,18 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   Temporal__Api__Common__V1__WorkflowExecution *root_execution;
   char *first_run_id;
   ProtobufCBinaryData priority;
+  Temporal__Api__Workflow__V1__WorkflowExecutionInfo__MemoCase _memo_case;
+  union {
+    ProtobufCBinaryData memo;
+  };
+  Temporal__Api__Workflow__V1__WorkflowExecutionInfo__SearchAttributesCase _search_attributes_case;
+  union {
+    ProtobufCBinaryData search_attributes;
+  };
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_info__descriptor) \
-    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL} }
+    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo

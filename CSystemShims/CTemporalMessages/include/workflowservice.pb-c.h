@@ -346,18 +346,27 @@ struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResp
     , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY_HISTORY = 1
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__CASE)
+} Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse__HistoryCase;
+
 /*
  * `history` is a temporal.api.history.v1.History: its events are stored in this form.
  */
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse
 {
   ProtobufCMessage base;
-  ProtobufCBinaryData history;
   ProtobufCBinaryData next_page_token;
+  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse__HistoryCase _history_case;
+  union {
+    ProtobufCBinaryData history;
+  };
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor) \
-    , {0,NULL}, {0,NULL} }
+    , {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest
@@ -388,15 +397,24 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRe
     , (char *)protobuf_c_empty_string, NULL, 0, {0,NULL} }
 
 
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE___HISTORY__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE___HISTORY_HISTORY = 1
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE___HISTORY__CASE)
+} Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse__HistoryCase;
+
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse
 {
   ProtobufCMessage base;
-  ProtobufCBinaryData history;
   ProtobufCBinaryData next_page_token;
+  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseResponse__HistoryCase _history_case;
+  union {
+    ProtobufCBinaryData history;
+  };
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__descriptor) \
-    , {0,NULL}, {0,NULL} }
+    , {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REVERSE_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest
@@ -422,6 +440,12 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__Queri
     , (char *)protobuf_c_empty_string, {0,NULL} }
 
 
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY_HISTORY = 8
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__CASE)
+} Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__HistoryCase;
+
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
 {
   ProtobufCMessage base;
@@ -432,7 +456,6 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
   int64_t started_event_id;
   int32_t attempt;
   int64_t backlog_count_hint;
-  ProtobufCBinaryData history;
   ProtobufCBinaryData next_page_token;
   ProtobufCBinaryData query;
   Temporal__Api__Taskqueue__V1__TaskQueue *workflow_execution_task_queue;
@@ -442,10 +465,14 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
   Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry **queries;
   size_t n_messages;
   Temporal__Api__Protocol__V1__Message **messages;
+  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__HistoryCase _history_case;
+  union {
+    ProtobufCBinaryData history;
+  };
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor) \
-    , {0,NULL}, NULL, NULL, 0, 0, 0, 0, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0,NULL, 0,NULL }
+    , {0,NULL}, NULL, NULL, 0, 0, 0, 0, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0,NULL, 0,NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry

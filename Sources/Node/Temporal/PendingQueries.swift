@@ -98,8 +98,7 @@ final class PendingQueries {
         let token = TaskToken(
             scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number))
         let answer = run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky)
-        // Workers want a history, if only an empty one: field 8 without bytes, which a proto3 encoder leaves out.
-        poller.call.respond(answer.encoded() + (answer.history.isEmpty ? [8 << 3 | 2, 0] : []))
+        poller.call.respond(answer)
         return true
     }
 

@@ -34,6 +34,8 @@ protocol ServiceCall: AnyObject {
     var callID: String { get }
     /// What clients of Temporal's API say that they can do, in the header `supported-features`.
     var supportedFeatures: String { get }
+    /// What clients of Temporal's API call themselves, in the header `client-name`.
+    var clientName: String { get }
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
     func fail(_ status: GRPCStatus, details: StatusDetails?)
@@ -44,6 +46,7 @@ extension ServiceCall {
     var isForwarded: Bool { false }
     var callID: String { "" }
     var supportedFeatures: String { "" }
+    var clientName: String { "" }
     func supports(_ feature: Substring) -> Bool { supportedFeatures.split(separator: ",").contains(feature) }
     func fail(_ status: GRPCStatus, details: StatusDetails?) { fail(status) }
 }
@@ -51,6 +54,7 @@ extension ServiceCall {
 extension UnaryCall: ServiceCall {
     var trace: TraceContext? { TraceContext(metadata) }
     var supportedFeatures: String { metadata["supported-features"] ?? "" }
+    var clientName: String { metadata["client-name"] ?? "" }
 }
 
 extension TraceContext {

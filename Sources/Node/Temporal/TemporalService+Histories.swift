@@ -7,6 +7,9 @@ import RaftoralTransport
 extension TemporalService {
     /// After this time a reader who waits gets an empty page and asks again.
     private static let longPoll = Nanoseconds.seconds(20)
+    /// Clients that show histories to people. They get no events of a transient task, so that the failure that the task repeats
+    /// stays the last event. SDKs get these events, because workers fetch the pages of a task with the same call.
+    private static let viewers: Set = ["temporal-cli", "temporal-ui"]
 
     func getWorkflowExecutionHistory(
         _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest
@@ -29,8 +32,19 @@ extension TemporalService {
         guard let position = try? HistoryPosition(decoding: token) else {
             return call.fail(.invalidArgument, "next_page_token is not one that this cluster gave")
         }
-        if let run = machine.run(position.run) { return body(run, position.nextEventID) }
-        find(.index(position.run), call) { body($0, position.nextEventID) }
+        let asked = execution ?? Temporal.WorkflowExecution()
+        func resume(_ run: Execution) {
+            let advice = "repeat the request that returned the token, or begin without a token"
+            guard asked.runID.isEmpty || asked.runID == run.execution.runID else {
+                return call.fail(.invalidArgument, "next_page_token is not of run \(asked.runID): \(advice)")
+            }
+            guard asked.workflowID.isEmpty || asked.workflowID == run.execution.workflowID else {
+                return call.fail(.notFound, "next_page_token is of no run of '\(asked.workflowID)': \(advice)")
+            }
+            body(run, position.nextEventID)
+        }
+        if let run = machine.run(position.run) { return resume(run) }
+        find(.index(position.run), call, resume)
     }
 
     /// Nil: there is nothing yet, and the reader waits.
@@ -46,7 +60,8 @@ extension TemporalService {
         // Who waits gets no events that may yet get other ids.
         if request.waitNewEvent, run.isRunning, first > run.history.count { return nil }
         let countMax = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : Execution.pageEventCountMax
-        let page = run.page(from: first, countMax: countMax, storedOnly: request.waitNewEvent)
+        let isStoredOnly = request.waitNewEvent || (run.hasTransientTask && Self.viewers.contains(call.clientName))
+        let page = run.page(from: first, countMax: countMax, storedOnly: isStoredOnly)
         var next = page.next
         // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
@@ -95,7 +110,8 @@ extension TemporalService {
         guard check(request.namespace, call) else { return }
         read(for: call) { machine in
             find(request.execution, request.nextPageToken, machine, call) { run, position in
-                let last = request.nextPageToken.isEmpty ? run.history.count : min(max(position, 0), run.history.count)
+                let count = run.hasTransientTask ? run.history.count : run.visibleEventCount
+                let last = request.nextPageToken.isEmpty ? count : min(max(position, 0), count)
                 let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
                 call.respond(
                     Temporal.GetWorkflowExecutionHistoryReverseResponse(
@@ -106,13 +122,16 @@ extension TemporalService {
 }
 
 extension Execution {
+    /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
+    fileprivate var hasTransientTask: Bool { state.workflowTask?.isTransient ?? false }
+
     /// Events from `last` back to the first one, and the id of the one before them.
     fileprivate func reversePage(from last: Int64, countMax: Int64) -> (events: [UInt8], next: Int64) {
         let first = max(1, last - (countMax > 0 ? countMax : 256) + 1)
         var events: [UInt8] = []
         var next = last
         while next >= first {
-            let event = history.slice(from: next, through: next)
+            let event = next > history.count ? page(from: next).events[...] : history.slice(from: next, through: next)
             if !events.isEmpty, events.count + event.count > Self.pageByteCountMax { break }
             events.append(contentsOf: event)
             next -= 1

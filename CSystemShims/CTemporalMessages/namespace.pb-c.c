@@ -109,7 +109,7 @@ void   temporal__api__namespace__v1__namespace_config__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[5] =
 {
   {
     "eager_workflow_start",
@@ -159,17 +159,31 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_poll_complete_on_shutdown",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, worker_poll_complete_on_shutdown),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name[] = {
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
+  4,   /* field[4] = worker_poll_complete_on_shutdown */
 };
-static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 8, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -179,10 +193,10 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  4,
+  5,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
-  1,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,
+  2,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__capabilities__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -341,7 +355,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_config__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_config__field_descriptors[4] =
 {
   {
     "workflow_execution_retention_ttl",
@@ -353,6 +367,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_co
     &temporal__api__common__v1__duration__descriptor,
     NULL,
     0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bad_binaries",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Namespace__V1__NamespaceConfig, _bad_binaries_case),
+    offsetof(Temporal__Api__Namespace__V1__NamespaceConfig, bad_binaries),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -381,16 +407,16 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_co
   },
 };
 static const unsigned temporal__api__namespace__v1__namespace_config__field_indices_by_name[] = {
-  1,   /* field[1] = history_archival_state */
-  2,   /* field[2] = visibility_archival_state */
+  1,   /* field[1] = bad_binaries */
+  2,   /* field[2] = history_archival_state */
+  3,   /* field[3] = visibility_archival_state */
   0,   /* field[0] = workflow_execution_retention_ttl */
 };
-static const ProtobufCIntRange temporal__api__namespace__v1__namespace_config__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_config__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 3, 1 },
-  { 5, 2 },
-  { 0, 3 }
+  { 5, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config__descriptor =
 {
@@ -400,10 +426,10 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config_
   "Temporal__Api__Namespace__V1__NamespaceConfig",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceConfig),
-  3,
+  4,
   temporal__api__namespace__v1__namespace_config__field_descriptors,
   temporal__api__namespace__v1__namespace_config__field_indices_by_name,
-  3,  temporal__api__namespace__v1__namespace_config__number_ranges,
+  2,  temporal__api__namespace__v1__namespace_config__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -252,7 +252,7 @@ const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_host_info__de
   (ProtobufCMessageInit) temporal__api__worker__v1__worker_host_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_heartbeat__field_descriptors[10] =
+static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_heartbeat__field_descriptors[12] =
 {
   {
     "worker_instance_key",
@@ -374,11 +374,37 @@ static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_heartbea
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "plugins",
+    23,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Worker__V1__WorkerHeartbeat, n_plugins),
+    offsetof(Temporal__Api__Worker__V1__WorkerHeartbeat, plugins),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drivers",
+    24,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Worker__V1__WorkerHeartbeat, n_drivers),
+    offsetof(Temporal__Api__Worker__V1__WorkerHeartbeat, drivers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__worker__v1__worker_heartbeat__field_indices_by_name[] = {
   4,   /* field[4] = deployment_version */
+  11,   /* field[11] = drivers */
   9,   /* field[9] = heartbeat_time */
   2,   /* field[2] = host_info */
+  10,   /* field[10] = plugins */
   5,   /* field[5] = sdk_name */
   6,   /* field[6] = sdk_version */
   8,   /* field[8] = start_time */
@@ -387,10 +413,11 @@ static const unsigned temporal__api__worker__v1__worker_heartbeat__field_indices
   1,   /* field[1] = worker_identity */
   0,   /* field[0] = worker_instance_key */
 };
-static const ProtobufCIntRange temporal__api__worker__v1__worker_heartbeat__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__worker__v1__worker_heartbeat__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 23, 10 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_heartbeat__descriptor =
 {
@@ -400,10 +427,10 @@ const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_heartbeat__de
   "Temporal__Api__Worker__V1__WorkerHeartbeat",
   "temporal.api.worker.v1",
   sizeof(Temporal__Api__Worker__V1__WorkerHeartbeat),
-  10,
+  12,
   temporal__api__worker__v1__worker_heartbeat__field_descriptors,
   temporal__api__worker__v1__worker_heartbeat__field_indices_by_name,
-  1,  temporal__api__worker__v1__worker_heartbeat__number_ranges,
+  2,  temporal__api__worker__v1__worker_heartbeat__number_ranges,
   (ProtobufCMessageInit) temporal__api__worker__v1__worker_heartbeat__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -445,7 +472,7 @@ const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_info__descrip
   (ProtobufCMessageInit) temporal__api__worker__v1__worker_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_list_info__field_descriptors[11] =
+static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_list_info__field_descriptors[13] =
 {
   {
     "worker_instance_key",
@@ -579,10 +606,36 @@ static const ProtobufCFieldDescriptor temporal__api__worker__v1__worker_list_inf
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "plugins",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Worker__V1__WorkerListInfo, n_plugins),
+    offsetof(Temporal__Api__Worker__V1__WorkerListInfo, plugins),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "drivers",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Worker__V1__WorkerListInfo, n_drivers),
+    offsetof(Temporal__Api__Worker__V1__WorkerListInfo, drivers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__worker__v1__worker_list_info__field_indices_by_name[] = {
   3,   /* field[3] = deployment_version */
+  12,   /* field[12] = drivers */
   8,   /* field[8] = host_name */
+  11,   /* field[11] = plugins */
   10,   /* field[10] = process_id */
   4,   /* field[4] = sdk_name */
   5,   /* field[5] = sdk_version */
@@ -596,7 +649,7 @@ static const unsigned temporal__api__worker__v1__worker_list_info__field_indices
 static const ProtobufCIntRange temporal__api__worker__v1__worker_list_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_list_info__descriptor =
 {
@@ -606,7 +659,7 @@ const ProtobufCMessageDescriptor temporal__api__worker__v1__worker_list_info__de
   "Temporal__Api__Worker__V1__WorkerListInfo",
   "temporal.api.worker.v1",
   sizeof(Temporal__Api__Worker__V1__WorkerListInfo),
-  11,
+  13,
   temporal__api__worker__v1__worker_list_info__field_descriptors,
   temporal__api__worker__v1__worker_list_info__field_indices_by_name,
   1,  temporal__api__worker__v1__worker_list_info__number_ranges,

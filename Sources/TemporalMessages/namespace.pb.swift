@@ -65,12 +65,14 @@ extension Temporal.NamespaceInfo {
         public var syncUpdate: Bool
         public var asyncUpdate: Bool
         public var workerHeartbeats: Bool
+        public var workerPollCompleteOnShutdown: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
             self.workerHeartbeats = workerHeartbeats
+            self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
         }
     }
 }
@@ -84,7 +86,8 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             eagerWorkflowStart: raw.pointee.eager_workflow_start != 0,
             syncUpdate: raw.pointee.sync_update != 0,
             asyncUpdate: raw.pointee.async_update != 0,
-            workerHeartbeats: raw.pointee.worker_heartbeats != 0)
+            workerHeartbeats: raw.pointee.worker_heartbeats != 0,
+            workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -92,6 +95,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.sync_update = self.syncUpdate ? 1 : 0
         raw.pointee.async_update = self.asyncUpdate ? 1 : 0
         raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
+        raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
     }
 }
 
@@ -127,11 +131,13 @@ extension Temporal.NamespaceInfo.Limits: ProtobufMapped {
 extension Temporal {
     public struct NamespaceConfig: ComparedByEncoding {
         public var workflowExecutionRetentionTtl: Temporal.Duration?
+        public var badBinaries: [UInt8]
         public var historyArchivalState: Temporal.ArchivalState
         public var visibilityArchivalState: Temporal.ArchivalState
 
-        public init(workflowExecutionRetentionTtl: Temporal.Duration? = nil, historyArchivalState: Temporal.ArchivalState = .unspecified, visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
+        public init(workflowExecutionRetentionTtl: Temporal.Duration? = nil, badBinaries: [UInt8] = [], historyArchivalState: Temporal.ArchivalState = .unspecified, visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
             self.workflowExecutionRetentionTtl = workflowExecutionRetentionTtl
+            self.badBinaries = badBinaries
             self.historyArchivalState = historyArchivalState
             self.visibilityArchivalState = visibilityArchivalState
         }
@@ -154,12 +160,15 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workflowExecutionRetentionTtl: try FieldReader.message(raw.pointee.workflow_execution_retention_ttl),
+            badBinaries: FieldReader.bytes(raw.pointee.bad_binaries),
             historyArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_archival_state.rawValue)),
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_execution_retention_ttl = writer.message(self.workflowExecutionRetentionTtl)
+        raw.pointee.bad_binaries = writer.bytes(self.badBinaries)
+        raw.pointee._bad_binaries_case.rawValue = 2
         raw.pointee.history_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.historyArchivalState.rawValue))
         raw.pointee.visibility_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.visibilityArchivalState.rawValue))
     }

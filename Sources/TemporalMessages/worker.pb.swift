@@ -60,8 +60,10 @@ extension Temporal {
         public var status: Temporal.WorkerStatus
         public var startTime: Temporal.Timestamp?
         public var heartbeatTime: Temporal.Timestamp?
+        public var plugins: [[UInt8]]
+        public var drivers: [[UInt8]]
 
-        public init(workerInstanceKey: String = "", workerIdentity: String = "", hostInfo: Temporal.WorkerHostInfo? = nil, taskQueue: String = "", deploymentVersion: [UInt8] = [], sdkName: String = "", sdkVersion: String = "", status: Temporal.WorkerStatus = .unspecified, startTime: Temporal.Timestamp? = nil, heartbeatTime: Temporal.Timestamp? = nil) {
+        public init(workerInstanceKey: String = "", workerIdentity: String = "", hostInfo: Temporal.WorkerHostInfo? = nil, taskQueue: String = "", deploymentVersion: [UInt8] = [], sdkName: String = "", sdkVersion: String = "", status: Temporal.WorkerStatus = .unspecified, startTime: Temporal.Timestamp? = nil, heartbeatTime: Temporal.Timestamp? = nil, plugins: [[UInt8]] = [], drivers: [[UInt8]] = []) {
             self.workerInstanceKey = workerInstanceKey
             self.workerIdentity = workerIdentity
             self.hostInfo = hostInfo
@@ -72,6 +74,8 @@ extension Temporal {
             self.status = status
             self.startTime = startTime
             self.heartbeatTime = heartbeatTime
+            self.plugins = plugins
+            self.drivers = drivers
         }
     }
 }
@@ -100,7 +104,9 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
             sdkVersion: try FieldReader.text(raw.pointee.sdk_version, "temporal.api.worker.v1.WorkerHeartbeat.sdk_version"),
             status: Temporal.WorkerStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
             startTime: try FieldReader.message(raw.pointee.start_time),
-            heartbeatTime: try FieldReader.message(raw.pointee.heartbeat_time))
+            heartbeatTime: try FieldReader.message(raw.pointee.heartbeat_time),
+            plugins: try FieldReader.list(raw.pointee.n_plugins, raw.pointee.plugins) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -114,6 +120,10 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
         raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
         raw.pointee.start_time = writer.message(self.startTime)
         raw.pointee.heartbeat_time = writer.message(self.heartbeatTime)
+        raw.pointee.n_plugins = self.plugins.count
+        raw.pointee.plugins = writer.list(self.plugins) { element in writer.bytes(element) }
+        raw.pointee.n_drivers = self.drivers.count
+        raw.pointee.drivers = writer.list(self.drivers) { element in writer.bytes(element) }
     }
 }
 
@@ -163,8 +173,10 @@ extension Temporal {
         public var hostName: String
         public var workerGroupingKey: String
         public var processID: String
+        public var plugins: [[UInt8]]
+        public var drivers: [[UInt8]]
 
-        public init(workerInstanceKey: String = "", workerIdentity: String = "", taskQueue: String = "", deploymentVersion: [UInt8] = [], sdkName: String = "", sdkVersion: String = "", status: Temporal.WorkerStatus = .unspecified, startTime: Temporal.Timestamp? = nil, hostName: String = "", workerGroupingKey: String = "", processID: String = "") {
+        public init(workerInstanceKey: String = "", workerIdentity: String = "", taskQueue: String = "", deploymentVersion: [UInt8] = [], sdkName: String = "", sdkVersion: String = "", status: Temporal.WorkerStatus = .unspecified, startTime: Temporal.Timestamp? = nil, hostName: String = "", workerGroupingKey: String = "", processID: String = "", plugins: [[UInt8]] = [], drivers: [[UInt8]] = []) {
             self.workerInstanceKey = workerInstanceKey
             self.workerIdentity = workerIdentity
             self.taskQueue = taskQueue
@@ -176,6 +188,8 @@ extension Temporal {
             self.hostName = hostName
             self.workerGroupingKey = workerGroupingKey
             self.processID = processID
+            self.plugins = plugins
+            self.drivers = drivers
         }
     }
 }
@@ -205,7 +219,9 @@ extension Temporal.WorkerListInfo: ProtobufMessage {
             startTime: try FieldReader.message(raw.pointee.start_time),
             hostName: try FieldReader.text(raw.pointee.host_name, "temporal.api.worker.v1.WorkerListInfo.host_name"),
             workerGroupingKey: try FieldReader.text(raw.pointee.worker_grouping_key, "temporal.api.worker.v1.WorkerListInfo.worker_grouping_key"),
-            processID: try FieldReader.text(raw.pointee.process_id, "temporal.api.worker.v1.WorkerListInfo.process_id"))
+            processID: try FieldReader.text(raw.pointee.process_id, "temporal.api.worker.v1.WorkerListInfo.process_id"),
+            plugins: try FieldReader.list(raw.pointee.n_plugins, raw.pointee.plugins) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -220,5 +236,9 @@ extension Temporal.WorkerListInfo: ProtobufMessage {
         raw.pointee.host_name = writer.text(self.hostName)
         raw.pointee.worker_grouping_key = writer.text(self.workerGroupingKey)
         raw.pointee.process_id = writer.text(self.processID)
+        raw.pointee.n_plugins = self.plugins.count
+        raw.pointee.plugins = writer.list(self.plugins) { element in writer.bytes(element) }
+        raw.pointee.n_drivers = self.drivers.count
+        raw.pointee.drivers = writer.list(self.drivers) { element in writer.bytes(element) }
     }
 }

@@ -6,7 +6,13 @@ from datetime import timedelta
 import pytest
 from nodes import PATIENCE, leader_and_followers
 from temporalio import activity
-from temporalio.api.workflowservice.v1 import CountWorkersRequest, DescribeWorkerRequest, ListWorkersRequest
+from temporalio.api.enums.v1 import WorkerStatus
+from temporalio.api.workflowservice.v1 import (
+    CountWorkersRequest,
+    DescribeWorkerRequest,
+    ListWorkersRequest,
+    ShutdownWorkerRequest,
+)
 from temporalio.client import Client
 from temporalio.runtime import Runtime, TelemetryConfig
 from temporalio.service import RPCError
@@ -18,7 +24,7 @@ async def nothing():
     pass
 
 
-def test_workers_are_listed_until_they_shut_down(processes):
+def test_workers_are_listed_until_they_have_shut_down(processes):
     _, (one, other) = leader_and_followers(processes.cluster(3))
     runtime = Runtime(telemetry=TelemetryConfig(), worker_heartbeat_interval=timedelta(seconds=1))
 
@@ -44,6 +50,10 @@ def test_workers_are_listed_until_they_shut_down(processes):
             assert found.worker_identity == "of b"
             request = DescribeWorkerRequest(namespace="default", worker_instance_key=found.worker_instance_key)
             assert (await service.describe_worker(request)).worker_info.worker_heartbeat.HasField("activity_task_slots_info")
+        last = (await service.describe_worker(request)).worker_info.worker_heartbeat
+        assert last.status == WorkerStatus.WORKER_STATUS_SHUTTING_DOWN
+        last.status = WorkerStatus.WORKER_STATUS_SHUTDOWN
+        await service.shutdown_worker(ShutdownWorkerRequest(namespace="default", worker_heartbeat=last))
         with pytest.raises(RPCError, match="has sent no heartbeat lately"):
             await service.describe_worker(request)
 

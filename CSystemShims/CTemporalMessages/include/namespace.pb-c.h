@@ -35,10 +35,11 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
   protobuf_c_boolean sync_update;
   protobuf_c_boolean async_update;
   protobuf_c_boolean worker_heartbeats;
+  protobuf_c_boolean worker_poll_complete_on_shutdown;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__capabilities__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 /*
@@ -70,16 +71,26 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo
     , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL }
 
 
+typedef enum {
+  TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__NOT_SET = 0,
+  TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES_BAD_BINARIES = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__CASE)
+} Temporal__Api__Namespace__V1__NamespaceConfig__BadBinariesCase;
+
 struct  Temporal__Api__Namespace__V1__NamespaceConfig
 {
   ProtobufCMessage base;
   Temporal__Api__Common__V1__Duration *workflow_execution_retention_ttl;
   Temporal__Api__Enums__V1__ArchivalState history_archival_state;
   Temporal__Api__Enums__V1__ArchivalState visibility_archival_state;
+  Temporal__Api__Namespace__V1__NamespaceConfig__BadBinariesCase _bad_binaries_case;
+  union {
+    ProtobufCBinaryData bad_binaries;
+  };
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_config__descriptor) \
-    , NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED }
+    , NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__NOT_SET, {0} }
 
 
 /* Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities methods */

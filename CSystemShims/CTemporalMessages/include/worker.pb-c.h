@@ -56,10 +56,14 @@ struct  Temporal__Api__Worker__V1__WorkerHeartbeat
   Temporal__Api__Enums__V1__WorkerStatus status;
   Temporal__Api__Common__V1__Timestamp *start_time;
   Temporal__Api__Common__V1__Timestamp *heartbeat_time;
+  size_t n_plugins;
+  ProtobufCBinaryData *plugins;
+  size_t n_drivers;
+  ProtobufCBinaryData *drivers;
 };
 #define TEMPORAL__API__WORKER__V1__WORKER_HEARTBEAT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__worker__v1__worker_heartbeat__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED, NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED, NULL, NULL, 0,NULL, 0,NULL }
 
 
 struct  Temporal__Api__Worker__V1__WorkerInfo
@@ -86,10 +90,14 @@ struct  Temporal__Api__Worker__V1__WorkerListInfo
   char *host_name;
   char *worker_grouping_key;
   char *process_id;
+  size_t n_plugins;
+  ProtobufCBinaryData *plugins;
+  size_t n_drivers;
+  ProtobufCBinaryData *drivers;
 };
 #define TEMPORAL__API__WORKER__V1__WORKER_LIST_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__worker__v1__worker_list_info__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKER_STATUS__WORKER_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL }
 
 
 /* Temporal__Api__Worker__V1__WorkerHostInfo methods */

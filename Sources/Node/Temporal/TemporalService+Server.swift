@@ -53,7 +53,11 @@ extension TemporalService {
     }
 
     func describeNamespace(_ call: any ServiceCall, _ request: Temporal.DescribeNamespaceRequest) {
-        guard request.id == node.clusterID || check(request.namespace, call) else { return }
+        guard request.namespace.isEmpty != request.id.isEmpty else {
+            return call.fail(.invalidArgument, "the request must have either the name or the id of a namespace")
+        }
+        let name = request.id.isEmpty ? request.namespace : request.id
+        guard request.id == node.clusterID || check(name, call) else { return }
         call.respond(namespace)
     }
 
@@ -67,11 +71,20 @@ extension TemporalService {
 struct TemporalOperatorService: TemporalOperatorServiceHandler {
     let service: TemporalService
 
-    private static let system: [String: Temporal.IndexedValueType] = [
+    static let system: [String: Temporal.IndexedValueType] = [
         "WorkflowId": .keyword, "RunId": .keyword, "WorkflowType": .keyword, "TaskQueue": .keyword,
         "ExecutionStatus": .keyword, "StartTime": .datetime, "CloseTime": .datetime, "ExecutionTime": .datetime,
         "HistoryLength": .int, "HistorySizeBytes": .int, "ExecutionDuration": .int,
     ]
+
+    private static let types: [Temporal.IndexedValueType] = [
+        .text, .keyword, .int, .double, .bool, .datetime, .keywordList,
+    ]
+
+    private static func problem(changing names: [String]) -> String? {
+        if names.isEmpty { return "SearchAttributes are not set on request." }
+        return names.filter { system[$0] != nil }.min().map { "search attribute \($0) is built in: use another name" }
+    }
 
     func listSearchAttributes(_ call: any ServiceCall, _ request: Temporal.ListSearchAttributesRequest) {
         guard service.check(request.namespace, call) else { return }
@@ -84,6 +97,11 @@ struct TemporalOperatorService: TemporalOperatorServiceHandler {
 
     func addSearchAttributes(_ call: any ServiceCall, _ request: Temporal.AddSearchAttributesRequest) {
         guard service.check(request.namespace, call) else { return }
+        let untyped = request.searchAttributes.filter { !Self.types.contains($0.value) }.keys.min()
+        let problem =
+            Self.problem(changing: Array(request.searchAttributes.keys))
+            ?? untyped.map { "search attribute \($0) has no known type: give it one, such as Keyword" }
+        guard service.accept(unless: problem, call) else { return }
         service.execute(.searchAttributes(.init(added: request.searchAttributes)), for: call) { _ in
             Temporal.AddSearchAttributesResponse()
         }
@@ -91,6 +109,11 @@ struct TemporalOperatorService: TemporalOperatorServiceHandler {
 
     func removeSearchAttributes(_ call: any ServiceCall, _ request: Temporal.RemoveSearchAttributesRequest) {
         guard service.check(request.namespace, call) else { return }
+        // Earlier releases let users register the names of built-in attributes.
+        let unregistered = request.searchAttributes.filter { service.group.executions?.searchAttributes[$0] == nil }
+        if unregistered.count == request.searchAttributes.count {
+            guard service.accept(unless: Self.problem(changing: unregistered), call) else { return }
+        }
         service.execute(.searchAttributes(.init(removed: request.searchAttributes)), for: call) { _ in
             Temporal.RemoveSearchAttributesResponse()
         }

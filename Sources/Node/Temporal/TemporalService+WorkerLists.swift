@@ -75,6 +75,6 @@ extension Temporal.WorkerHeartbeat {
             deploymentVersion: deploymentVersion, sdkName: sdkName, sdkVersion: sdkVersion, status: status,
             startTime: startTime,
             hostName: hostInfo?.hostName ?? "", workerGroupingKey: hostInfo?.workerGroupingKey ?? "",
-            processID: hostInfo?.processID ?? "")
+            processID: hostInfo?.processID ?? "", plugins: plugins, drivers: drivers)
     }
 }

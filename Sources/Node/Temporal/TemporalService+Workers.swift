@@ -44,7 +44,7 @@ extension TemporalService {
         guard let dispatcher = leadingDispatcher(for: call, Path.shutdownWorker, request, in: request.namespace) else {
             return
         }
-        dispatcher.workers.remove(request.workerHeartbeat)
+        dispatcher.workers.recordLast(request.workerHeartbeat, now: dispatcher.now)
         if !request.stickyTaskQueue.isEmpty {
             dispatcher.abandon(TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow))
         }

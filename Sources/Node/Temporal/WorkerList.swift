@@ -40,12 +40,8 @@ struct WorkerList {
             expires: now + .milliseconds(limits.listedWorkerMilliseconds))
     }
 
-    /// - Parameter encoded: the last heartbeat of a worker that shuts down.
-    mutating func remove(_ encoded: [UInt8]) {
-        if let heartbeat = try? Temporal.WorkerHeartbeat(decoding: encoded) {
-            workers[heartbeat.workerInstanceKey] = nil
-        }
-    }
+    /// The heartbeat that comes with the call of a worker that shuts down. The call succeeds without it, too.
+    mutating func recordLast(_ encoded: [UInt8], now: Nanoseconds) { try? record(encoded, now: now) }
 
     func worker(_ key: String, now: Nanoseconds) -> Worker? { workers[key].flatMap { $0.expires > now ? $0 : nil } }
 

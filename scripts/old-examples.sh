@@ -1,41 +1,59 @@
 #!/usr/bin/env bash
-# Programs written against the previous release still build against this version, and work: its Examples/, as a package that
-# depends on this one, the way a user's does. PREVIOUS=COMMIT names another version.
+# Programs written against earlier releases still build against this version, and work: the Examples/ of each release, in a
+# package that depends on this one, the way a user's does. PREVIOUS=COMMIT names one other version.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-commit=$(scripts/previous-release.sh)
+commits=$(scripts/previous-release.sh --all)
 package=.build/old-examples
-rm -rf "$package/Examples"
-mkdir -p "$package"
-git archive "$commit" Examples | tar -x -C "$package"
+rm -rf "$package/Examples" "$package/programs"
+
+# The Swift programs of a release, by the names of their folders.
+examples() { git ls-tree -r --name-only "$1" Examples | awk -F / '/\.swift$/ { print $2 }' | sort -u; }
+
+targets=
+for commit in $commits; do
+    mkdir -p "$package/Examples/$commit"
+    git archive "$commit:Examples" | tar -x -C "$package/Examples/$commit"
+    for name in $(examples "$commit"); do
+        product=Raftoral
+        [ "$name" != Transfers ] || product=RaftoralSimulator
+        targets+="        example(\"${name,,}-${commit:0:7}\", \"$commit/$name\", \"$product\"),"$'\n'
+    done
+done
 cat >"$package/Package.swift" <<SWIFT
 // swift-tools-version: 6.2
 import PackageDescription
 
-let library = Target.Dependency.product(name: "Raftoral", package: "raftoral")
-let simulator = Target.Dependency.product(name: "RaftoralSimulator", package: "raftoral")
+func example(_ name: String, _ folder: String, _ product: String) -> Target {
+    .executableTarget(name: name, dependencies: [.product(name: product, package: "raftoral")], path: "Examples/" + folder)
+}
+
 let package = Package(
     name: "old-examples",
     dependencies: [.package(name: "raftoral", path: "$PWD")],
     targets: [
-        .executableTarget(name: "old-greeter", dependencies: [library], path: "Examples/Greeter"),
-        .executableTarget(name: "old-caller", dependencies: [library], path: "Examples/Caller"),
-        .executableTarget(name: "old-transfers", dependencies: [simulator], path: "Examples/Transfers"),
-    ]
+$targets    ]
 )
 SWIFT
-echo "old-examples: building Examples/ of $commit against this version"
+echo "old-examples: building Examples/ of ${commits//$'\n'/, } against this version"
 build=(swift build --package-path "$package" --scratch-path "$package/build" -j "$(nproc)")
 "${build[@]}"
 "${build[@]}" --product raftoral
 bin=$("${build[@]}" --show-bin-path)
+python=$(scripts/venv.sh)
 
-# Under the names by which the test knows them.
-programs=$package/programs
-rm -rf "$programs"
-mkdir "$programs"
-for name in greeter caller transfers; do cp "$bin/old-$name" "$programs/$name"; done
-cp "$bin/raftoral" "$programs"
-"$programs/transfers"
-RAFTORAL=$programs/raftoral "$(scripts/venv.sh)" -m pytest Tests/Python/test_example.py -q -k "greeter or caller"
+for commit in $commits; do
+    # Under the names by which the tests know them.
+    programs=$package/programs/$commit
+    mkdir -p "$programs"
+    cp "$bin/raftoral" "$programs"
+    tests=
+    for name in $(examples "$commit"); do
+        cp "$bin/${name,,}-${commit:0:7}" "$programs/${name,,}"
+        tests+="${tests:+ or }test_${name,,}"
+    done
+    echo "old-examples: running those of $commit"
+    "$programs/transfers"
+    RAFTORAL=$programs/raftoral "$python" -m pytest Tests/Python/test_example.py -q -k "$tests"
+done

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Reference data that is not part of this repository. Prints the folder of NAME, or reports on standard error what is skipped
 # without it and where the data comes from. Without NAME it reports everything that is missing.
-#   reference-data.sh [raft-testdata | compat | temporal]
+#   reference-data.sh [raft-testdata | temporal]
 #   RAFTORAL_TESTDATA           the folder that holds them (default: ../shared)
 #   RAFT_TESTDATA               the folder of the Raft traces alone
 #   RAFTORAL_TESTDATA_REQUIRED  when set, missing data is a failure
@@ -16,9 +16,6 @@ find_folder() { # NAME
             folder=${RAFT_TESTDATA:-$folder}
             tests="recorded Raft traces"
             source="https://github.com/etcd-io/raft at cdfbeed3149e: its folders testdata, quorum/testdata and confchange/testdata, as interaction, quorum and confchange" ;;
-        compat)
-            tests="data that released versions have stored"
-            source="the maintainers, who keep a data directory and a backup of each release" ;;
         temporal)
             tests="scenarios of Temporal workers and clients"
             source="the maintainers, who recorded them with the development server of temporal.io" ;;
@@ -43,5 +40,5 @@ if [ $# -gt 0 ]; then
     exit
 fi
 code=0
-for name in raft-testdata compat temporal; do find_folder "$name" >/dev/null || code=$?; done
+for name in raft-testdata temporal; do find_folder "$name" >/dev/null || code=$?; done
 exit "$code"

@@ -1,16 +1,17 @@
 """What released versions have stored opens whole: data directories and backups that they wrote, one folder for each
-release in the reference data `compat`."""
+release in Tests/Releases."""
 
+import asyncio
 import json
 import signal
 import sqlite3
-import tarfile
 
 import grpc
 import pytest
 import raftoral_pb2 as pb
-from nodes import failure, fibonacci, free_port, json_payload, wait_for_voters
-from reference_data import reference_folder
+import stored_runs
+from nodes import PATIENCE, failure, fibonacci, free_port, json_payload, wait_for_voters
+from releases import RELEASES, read_json, unpack
 
 TEN_YEARS_MS = 315_360_000_000
 
@@ -38,7 +39,7 @@ class Stored:
 
 @pytest.fixture
 def stored():
-    return Stored(reference_folder("compat") / "8b00aee")
+    return Stored(RELEASES / "8b00aee")
 
 
 @pytest.fixture(params=["data directory", "backup"])
@@ -51,8 +52,7 @@ def node(request, processes, stored):
             "--address", f"127.0.0.1:{port}")
         assert code == 0, out + err
     else:
-        with tarfile.open(stored.folder / "data-directory.tar.gz") as archive:
-            archive.extractall(processes.directory, filter="data")
+        unpack(stored.folder / "data-directory.tar.gz", processes.directory)
         # As a check before an upgrade would look at it.
         code, out, err = processes.run("log", "verify", directory)
         assert code == 0, out + err
@@ -157,7 +157,7 @@ def upgrade(node, processes):
 
 
 @pytest.mark.parametrize("is_upgraded", [False, True])
-def test_what_a_release_has_stored_opens_whole(processes, stored, node, is_upgraded):
+def test_what_the_first_release_has_stored_opens_whole(processes, stored, node, is_upgraded):
     if is_upgraded:
         upgrade(node, processes)
     check_variables(node)
@@ -181,3 +181,18 @@ def test_what_a_release_has_stored_opens_whole(processes, stored, node, is_upgra
     refused = failure(lambda: other.workflows.StartWorkflow(pb.StartWorkflowRequest(
         workflow_id="sleeper-1", workflow_type="ping_pong", input=json_payload("{}"), request_id="another"), timeout=60))
     assert refused.code() == grpc.StatusCode.ALREADY_EXISTS
+
+
+@pytest.mark.parametrize("form", ["killed", "stopped", "backup"])
+@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/expected.json.gz")))
+def test_official_workers_finish_the_workflows_that_a_release_has_stored(processes, release, form):
+    folder, port = RELEASES / release, free_port()
+    if form == "backup":
+        code, out, err = processes.run(
+            "restore", "--from", folder / "backup.sqlite", "--data-dir", "data", "--address", f"127.0.0.1:{port}")
+    else:
+        unpack(folder / f"{form}.tar.gz", processes.directory)
+        code, out, err = processes.run("log", "verify", "data")
+    assert code == 0, out + err
+    node = processes.node("--data-dir", "data", port=port).wait_until_running()
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, node, read_json(folder / "expected.json.gz")), PATIENCE))

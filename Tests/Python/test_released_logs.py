@@ -1,0 +1,35 @@
+"""Logs that released programs have written lead to the histories, descriptions and variables that these programs have shown.
+Tests/NodeTests/ReleasedLogTests.swift compares the results of the same entries."""
+
+import base64
+
+import pytest
+from releases import RELEASES, Caller, differences, read_json, unpack
+
+LOGS = sorted(str(path.parent.relative_to(RELEASES)) for path in RELEASES.glob("*/*/views.json.gz"))
+
+
+@pytest.mark.parametrize("log", LOGS)
+def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
+    unpack(RELEASES / log / "data.tar.xz", processes.directory)
+    caller = Caller(processes.node("--data-dir", "data").wait_until_running())
+    with caller.channel:
+        found = [
+            f"{view['method'].rsplit('.', 1)[1]} of '{view['about']}': {difference}"
+            for view in read_json(RELEASES / log / "views.json.gz")
+            for difference in differences(caller.view(view["method"], base64.b64decode(view["request"])), view["answer"])
+        ]
+    assert not found, f"{len(found)} differences:\n" + "\n".join(found[:40])
+
+
+def test_every_release_has_a_recorded_log():
+    table = (RELEASES.parents[1] / "docs/releases.md").read_text()
+    commits = [row.split("`")[1][:7] for row in table.splitlines() if row.startswith("|") and "`" in row]
+    assert commits and {f"{commit}/log" for commit in commits} <= set(LOGS)
+
+
+def test_an_answer_may_gain_fields_and_nothing_else():
+    old = {"events": [{"id": 1}], "execution_duration": 5}
+    assert not list(differences({"events": [{"id": 1, "links": [1]}], "memo": {}}, old))
+    for new in ({"events": [{"id": 2}]}, {"events": [{}]}, {"events": [{"id": 1}, {"id": 2}]}, {**old, "paused": True}):
+        assert len(list(differences(new, old))) == 1

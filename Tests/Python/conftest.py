@@ -78,6 +78,20 @@ def cluster(program, tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
+def long_waits(program, tmp_path_factory):
+    """A future of the commands of `temporal` that wait for more than a minute. They run beside other tests."""
+    from temporal_long_waits import run_in_background
+
+    yield from run_in_background(program, tmp_path_factory.mktemp("long-waits"))
+
+
+@pytest.fixture(scope="session", autouse=True)
+def long_waits_begin_with_the_session(request):
+    if any("long_waits" in test.fixturenames for test in request.session.items):
+        request.getfixturevalue("long_waits")
+
+
+@pytest.fixture(scope="session")
 def go_client(tmp_path_factory):
     """Runs Tests/GoClient with these arguments, which has to find nothing wrong."""
     if not shutil.which("go") or not (GO_PACKAGES / "src/google.golang.org/grpc").exists():

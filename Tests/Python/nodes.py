@@ -46,12 +46,13 @@ def free_port():
     for port in range(max(1024, lowest - 12000) + os.getpid() * 89 % 8000, lowest):
         if port in _taken_ports:
             continue
+        # Before the probe, during which another thread may ask.
+        _taken_ports.add(port)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
             except OSError:
                 continue
-        _taken_ports.add(port)
         return port
     raise AssertionError("no free port")
 

@@ -44,8 +44,8 @@ class Order:
 class Balancer:
     """One address that stands for several nodes, as any TCP balancer: each connection goes to a node that answers."""
 
-    def __init__(self, addresses):
-        self.addresses = list(addresses)
+    def __init__(self, addresses, in_order=False):
+        self.addresses, self.in_order = list(addresses), in_order
         self.server = None
 
     async def start(self):
@@ -54,7 +54,7 @@ class Balancer:
         return f"{host}:{port}"
 
     async def serve(self, reader, writer):
-        for address in random.sample(self.addresses, len(self.addresses)):
+        for address in self.addresses if self.in_order else random.sample(self.addresses, len(self.addresses)):
             host, port = address.rsplit(":", 1)
             try:
                 there = await asyncio.open_connection(host, int(port))

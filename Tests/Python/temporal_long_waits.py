@@ -1,0 +1,56 @@
+"""Commands of `temporal` that wait for workflows on three nodes, for longer than a long poll of 20 s, while the leader is killed."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+from nodes import Processes, leader_and_followers
+from temporal_program import launch, output, worker
+
+SECONDS = 70
+# The leader is killed after so many seconds: every command has got an empty page by then.
+SECONDS_TO_KILL = 25
+
+
+def sleeper(name, seconds):
+    return "--workflow-id", name, "--type", "Sleeper", "--task-queue", "commands", "--input", seconds
+
+
+def run(processes):
+    """The commands by name, after their end."""
+    nodes = processes.cluster(3)
+    leader, followers = leader_and_followers(nodes)
+    balancer = worker(processes, leader.address, *(node.address for node in followers))
+
+    def workflow(address, *arguments):
+        return launch(processes, "workflow", *arguments, "--address", address)
+
+    at_nodes = {node: workflow(node.address, "execute", *sleeper(f"at-{node.port}", SECONDS)) for node in nodes}
+    commands = {"execute through a balancer": workflow(balancer, "execute", *sleeper("balanced", SECONDS))}
+    output(workflow(balancer, "start", *sleeper("watched", SECONDS)))
+    commands["result"] = workflow(balancer, "result", "--workflow-id", "watched")
+    commands["show --follow"] = workflow(balancer, "show", "--follow", "--workflow-id", "watched")
+    output(workflow(balancer, "execute", *sleeper("clock", SECONDS_TO_KILL)))
+    # On a busy machine another node may lead by now.
+    leader, followers = leader_and_followers(nodes)
+    leader.end()
+    commands["execute at a follower"], commands["execute at the other follower"] = (at_nodes[node] for node in followers)
+    for command in commands.values():
+        command.wait()
+    return commands
+
+
+def run_in_background(program, directory):
+    """The body of a fixture. The nodes stop as soon as the commands have ended."""
+    processes = Processes(program, directory)
+
+    def run_and_stop():
+        try:
+            return run(processes)
+        finally:
+            processes.end_all()
+
+    with ThreadPoolExecutor(1) as executor:
+        future = executor.submit(run_and_stop)
+        yield future
+        # The session ends early: this ends the waits.
+        for started in list(processes.started):
+            started.process.kill()

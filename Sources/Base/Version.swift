@@ -1,9 +1,9 @@
 public enum Version {
-    public static let text = "0.2.0-dev"
+    public static let text = "0.3.0-dev"
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 6
+    public static let protocolLevel: UInt32 = 7
 
     /// From here on the limits and the time of a group of workflows are a part of its state.
     public static let settingsLevel: UInt32 = 3
@@ -16,4 +16,7 @@ public enum Version {
 
     /// From here on a reset can come in pieces, and workers can reset the sticky queue of a run.
     public static let resetsLevel: UInt32 = 6
+
+    /// From here on the engine knows the level of its group, and decides by it: `Rules` lists the differences.
+    public static let rulesLevel: UInt32 = 7
 }

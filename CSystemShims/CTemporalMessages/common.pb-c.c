@@ -655,6 +655,120 @@ void   temporal__api__common__v1__retry_policy__free_unpacked
   assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__common__v1__priority__init
+                     (Temporal__Api__Common__V1__Priority         *message)
+{
+  static const Temporal__Api__Common__V1__Priority init_value = TEMPORAL__API__COMMON__V1__PRIORITY__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__priority__get_packed_size
+                     (const Temporal__Api__Common__V1__Priority *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__priority__pack
+                     (const Temporal__Api__Common__V1__Priority *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__priority__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Priority *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__Priority *
+       temporal__api__common__v1__priority__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__Priority *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__priority__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__priority__free_unpacked
+                     (Temporal__Api__Common__V1__Priority *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__priority__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__common__v1__link__workflow_event__event_reference__init
+                     (Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference         *message)
+{
+  static const Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW_EVENT__EVENT_REFERENCE__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__workflow_event__request_id_reference__init
+                     (Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference         *message)
+{
+  static const Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW_EVENT__REQUEST_ID_REFERENCE__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__workflow_event__init
+                     (Temporal__Api__Common__V1__Link__WorkflowEvent         *message)
+{
+  static const Temporal__Api__Common__V1__Link__WorkflowEvent init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW_EVENT__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__workflow__init
+                     (Temporal__Api__Common__V1__Link__Workflow         *message)
+{
+  static const Temporal__Api__Common__V1__Link__Workflow init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__init
+                     (Temporal__Api__Common__V1__Link         *message)
+{
+  static const Temporal__Api__Common__V1__Link init_value = TEMPORAL__API__COMMON__V1__LINK__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__link__get_packed_size
+                     (const Temporal__Api__Common__V1__Link *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__link__pack
+                     (const Temporal__Api__Common__V1__Link *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__link__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Link *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__Link *
+       temporal__api__common__v1__link__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__Link *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__link__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__link__free_unpacked
+                     (Temporal__Api__Common__V1__Link *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__common__v1__duration__field_descriptors[2] =
 {
   {
@@ -1469,5 +1583,391 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__retry_policy__descri
   temporal__api__common__v1__retry_policy__field_indices_by_name,
   1,  temporal__api__common__v1__retry_policy__number_ranges,
   (ProtobufCMessageInit) temporal__api__common__v1__retry_policy__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__priority__field_descriptors[3] =
+{
+  {
+    "priority_key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Priority, priority_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Priority, fairness_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_weight",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Priority, fairness_weight),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__priority__field_indices_by_name[] = {
+  1,   /* field[1] = fairness_key */
+  2,   /* field[2] = fairness_weight */
+  0,   /* field[0] = priority_key */
+};
+static const ProtobufCIntRange temporal__api__common__v1__priority__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__priority__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Priority",
+  "Priority",
+  "Temporal__Api__Common__V1__Priority",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Priority),
+  3,
+  temporal__api__common__v1__priority__field_descriptors,
+  temporal__api__common__v1__priority__field_indices_by_name,
+  1,  temporal__api__common__v1__priority__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__priority__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__workflow_event__event_reference__field_descriptors[2] =
+{
+  {
+    "event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference, event_type),
+    &temporal__api__enums__v1__event_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__workflow_event__event_reference__field_indices_by_name[] = {
+  0,   /* field[0] = event_id */
+  1,   /* field[1] = event_type */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__workflow_event__event_reference__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__event_reference__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.WorkflowEvent.EventReference",
+  "EventReference",
+  "Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference),
+  2,
+  temporal__api__common__v1__link__workflow_event__event_reference__field_descriptors,
+  temporal__api__common__v1__link__workflow_event__event_reference__field_indices_by_name,
+  1,  temporal__api__common__v1__link__workflow_event__event_reference__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__workflow_event__event_reference__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__workflow_event__request_id_reference__field_descriptors[2] =
+{
+  {
+    "request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference, event_type),
+    &temporal__api__enums__v1__event_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__workflow_event__request_id_reference__field_indices_by_name[] = {
+  1,   /* field[1] = event_type */
+  0,   /* field[0] = request_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__workflow_event__request_id_reference__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__request_id_reference__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.WorkflowEvent.RequestIdReference",
+  "RequestIdReference",
+  "Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference),
+  2,
+  temporal__api__common__v1__link__workflow_event__request_id_reference__field_descriptors,
+  temporal__api__common__v1__link__workflow_event__request_id_reference__field_indices_by_name,
+  1,  temporal__api__common__v1__link__workflow_event__request_id_reference__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__workflow_event__request_id_reference__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__workflow_event__field_descriptors[5] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_ref",
+    100,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, reference_case),
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, event_ref),
+    &temporal__api__common__v1__link__workflow_event__event_reference__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id_ref",
+    101,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, reference_case),
+    offsetof(Temporal__Api__Common__V1__Link__WorkflowEvent, request_id_ref),
+    &temporal__api__common__v1__link__workflow_event__request_id_reference__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__workflow_event__field_indices_by_name[] = {
+  3,   /* field[3] = event_ref */
+  0,   /* field[0] = namespace */
+  4,   /* field[4] = request_id_ref */
+  2,   /* field[2] = run_id */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__workflow_event__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 100, 3 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.WorkflowEvent",
+  "WorkflowEvent",
+  "Temporal__Api__Common__V1__Link__WorkflowEvent",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__WorkflowEvent),
+  5,
+  temporal__api__common__v1__link__workflow_event__field_descriptors,
+  temporal__api__common__v1__link__workflow_event__field_indices_by_name,
+  2,  temporal__api__common__v1__link__workflow_event__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__workflow_event__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__workflow__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Workflow, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Workflow, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Workflow, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Workflow, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__workflow__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = reason */
+  2,   /* field[2] = run_id */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__workflow__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.Workflow",
+  "Workflow",
+  "Temporal__Api__Common__V1__Link__Workflow",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__Workflow),
+  4,
+  temporal__api__common__v1__link__workflow__field_descriptors,
+  temporal__api__common__v1__link__workflow__field_indices_by_name,
+  1,  temporal__api__common__v1__link__workflow__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__workflow__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__field_descriptors[2] =
+{
+  {
+    "workflow_event",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link, variant_case),
+    offsetof(Temporal__Api__Common__V1__Link, workflow_event),
+    &temporal__api__common__v1__link__workflow_event__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link, variant_case),
+    offsetof(Temporal__Api__Common__V1__Link, workflow),
+    &temporal__api__common__v1__link__workflow__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__field_indices_by_name[] = {
+  1,   /* field[1] = workflow */
+  0,   /* field[0] = workflow_event */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 5, 1 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link",
+  "Link",
+  "Temporal__Api__Common__V1__Link",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link),
+  2,
+  temporal__api__common__v1__link__field_descriptors,
+  temporal__api__common__v1__link__field_indices_by_name,
+  2,  temporal__api__common__v1__link__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

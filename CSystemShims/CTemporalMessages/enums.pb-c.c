@@ -1143,3 +1143,161 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__worker_status__descripto
   temporal__api__enums__v1__worker_status__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__describe_task_queue_mode__enum_values_by_number[2] =
+{
+  { "DESCRIBE_TASK_QUEUE_MODE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__DESCRIBE_TASK_QUEUE_MODE__DESCRIBE_TASK_QUEUE_MODE_UNSPECIFIED", 0 },
+  { "DESCRIBE_TASK_QUEUE_MODE_ENHANCED", "TEMPORAL__API__ENUMS__V1__DESCRIBE_TASK_QUEUE_MODE__DESCRIBE_TASK_QUEUE_MODE_ENHANCED", 1 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__describe_task_queue_mode__value_ranges[] = {
+{0, 0},{0, 2}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__describe_task_queue_mode__enum_values_by_name[2] =
+{
+  { "DESCRIBE_TASK_QUEUE_MODE_ENHANCED", 1 },
+  { "DESCRIBE_TASK_QUEUE_MODE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__describe_task_queue_mode__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.DescribeTaskQueueMode",
+  "DescribeTaskQueueMode",
+  "Temporal__Api__Enums__V1__DescribeTaskQueueMode",
+  "temporal.api.enums.v1",
+  2,
+  temporal__api__enums__v1__describe_task_queue_mode__enum_values_by_number,
+  2,
+  temporal__api__enums__v1__describe_task_queue_mode__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__describe_task_queue_mode__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__build_id_task_reachability__enum_values_by_number[4] =
+{
+  { "BUILD_ID_TASK_REACHABILITY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__BUILD_ID_TASK_REACHABILITY__BUILD_ID_TASK_REACHABILITY_UNSPECIFIED", 0 },
+  { "BUILD_ID_TASK_REACHABILITY_REACHABLE", "TEMPORAL__API__ENUMS__V1__BUILD_ID_TASK_REACHABILITY__BUILD_ID_TASK_REACHABILITY_REACHABLE", 1 },
+  { "BUILD_ID_TASK_REACHABILITY_CLOSED_WORKFLOWS_ONLY", "TEMPORAL__API__ENUMS__V1__BUILD_ID_TASK_REACHABILITY__BUILD_ID_TASK_REACHABILITY_CLOSED_WORKFLOWS_ONLY", 2 },
+  { "BUILD_ID_TASK_REACHABILITY_UNREACHABLE", "TEMPORAL__API__ENUMS__V1__BUILD_ID_TASK_REACHABILITY__BUILD_ID_TASK_REACHABILITY_UNREACHABLE", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__build_id_task_reachability__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__build_id_task_reachability__enum_values_by_name[4] =
+{
+  { "BUILD_ID_TASK_REACHABILITY_CLOSED_WORKFLOWS_ONLY", 2 },
+  { "BUILD_ID_TASK_REACHABILITY_REACHABLE", 1 },
+  { "BUILD_ID_TASK_REACHABILITY_UNREACHABLE", 3 },
+  { "BUILD_ID_TASK_REACHABILITY_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__build_id_task_reachability__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.BuildIdTaskReachability",
+  "BuildIdTaskReachability",
+  "Temporal__Api__Enums__V1__BuildIdTaskReachability",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__build_id_task_reachability__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__build_id_task_reachability__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__build_id_task_reachability__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__rate_limit_source__enum_values_by_number[4] =
+{
+  { "RATE_LIMIT_SOURCE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__RATE_LIMIT_SOURCE__RATE_LIMIT_SOURCE_UNSPECIFIED", 0 },
+  { "RATE_LIMIT_SOURCE_API", "TEMPORAL__API__ENUMS__V1__RATE_LIMIT_SOURCE__RATE_LIMIT_SOURCE_API", 1 },
+  { "RATE_LIMIT_SOURCE_WORKER", "TEMPORAL__API__ENUMS__V1__RATE_LIMIT_SOURCE__RATE_LIMIT_SOURCE_WORKER", 2 },
+  { "RATE_LIMIT_SOURCE_SYSTEM", "TEMPORAL__API__ENUMS__V1__RATE_LIMIT_SOURCE__RATE_LIMIT_SOURCE_SYSTEM", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__rate_limit_source__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__rate_limit_source__enum_values_by_name[4] =
+{
+  { "RATE_LIMIT_SOURCE_API", 1 },
+  { "RATE_LIMIT_SOURCE_SYSTEM", 3 },
+  { "RATE_LIMIT_SOURCE_UNSPECIFIED", 0 },
+  { "RATE_LIMIT_SOURCE_WORKER", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__rate_limit_source__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.RateLimitSource",
+  "RateLimitSource",
+  "Temporal__Api__Enums__V1__RateLimitSource",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__rate_limit_source__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__rate_limit_source__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__rate_limit_source__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__resource_exhausted_cause__enum_values_by_number[6] =
+{
+  { "RESOURCE_EXHAUSTED_CAUSE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_UNSPECIFIED", 0 },
+  { "RESOURCE_EXHAUSTED_CAUSE_RPS_LIMIT", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_RPS_LIMIT", 1 },
+  { "RESOURCE_EXHAUSTED_CAUSE_CONCURRENT_LIMIT", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_CONCURRENT_LIMIT", 2 },
+  { "RESOURCE_EXHAUSTED_CAUSE_SYSTEM_OVERLOADED", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_SYSTEM_OVERLOADED", 3 },
+  { "RESOURCE_EXHAUSTED_CAUSE_PERSISTENCE_LIMIT", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_PERSISTENCE_LIMIT", 4 },
+  { "RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW", 5 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__resource_exhausted_cause__value_ranges[] = {
+{0, 0},{0, 6}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__resource_exhausted_cause__enum_values_by_name[6] =
+{
+  { "RESOURCE_EXHAUSTED_CAUSE_BUSY_WORKFLOW", 5 },
+  { "RESOURCE_EXHAUSTED_CAUSE_CONCURRENT_LIMIT", 2 },
+  { "RESOURCE_EXHAUSTED_CAUSE_PERSISTENCE_LIMIT", 4 },
+  { "RESOURCE_EXHAUSTED_CAUSE_RPS_LIMIT", 1 },
+  { "RESOURCE_EXHAUSTED_CAUSE_SYSTEM_OVERLOADED", 3 },
+  { "RESOURCE_EXHAUSTED_CAUSE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__resource_exhausted_cause__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ResourceExhaustedCause",
+  "ResourceExhaustedCause",
+  "Temporal__Api__Enums__V1__ResourceExhaustedCause",
+  "temporal.api.enums.v1",
+  6,
+  temporal__api__enums__v1__resource_exhausted_cause__enum_values_by_number,
+  6,
+  temporal__api__enums__v1__resource_exhausted_cause__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__resource_exhausted_cause__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__resource_exhausted_scope__enum_values_by_number[3] =
+{
+  { "RESOURCE_EXHAUSTED_SCOPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE__RESOURCE_EXHAUSTED_SCOPE_UNSPECIFIED", 0 },
+  { "RESOURCE_EXHAUSTED_SCOPE_NAMESPACE", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE__RESOURCE_EXHAUSTED_SCOPE_NAMESPACE", 1 },
+  { "RESOURCE_EXHAUSTED_SCOPE_SYSTEM", "TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE__RESOURCE_EXHAUSTED_SCOPE_SYSTEM", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__resource_exhausted_scope__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__resource_exhausted_scope__enum_values_by_name[3] =
+{
+  { "RESOURCE_EXHAUSTED_SCOPE_NAMESPACE", 1 },
+  { "RESOURCE_EXHAUSTED_SCOPE_SYSTEM", 2 },
+  { "RESOURCE_EXHAUSTED_SCOPE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__resource_exhausted_scope__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ResourceExhaustedScope",
+  "ResourceExhaustedScope",
+  "Temporal__Api__Enums__V1__ResourceExhaustedScope",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__resource_exhausted_scope__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__resource_exhausted_scope__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__resource_exhausted_scope__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

@@ -193,6 +193,51 @@ void   temporal__api__errordetails__v1__multi_operation_execution_failure__free_
   assert(message->base.descriptor == &temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__errordetails__v1__resource_exhausted_failure__init
+                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure         *message)
+{
+  static const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__RESOURCE_EXHAUSTED_FAILURE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *
+       temporal__api__errordetails__v1__resource_exhausted_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *)
+     protobuf_c_message_unpack (&temporal__api__errordetails__v1__resource_exhausted_failure__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__errordetails__v1__resource_exhausted_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__resource_exhausted_failure__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__workflow_execution_already_started_failure__field_descriptors[3] =
 {
   {
@@ -433,5 +478,56 @@ const ProtobufCMessageDescriptor temporal__api__errordetails__v1__multi_operatio
   temporal__api__errordetails__v1__multi_operation_execution_failure__field_indices_by_name,
   1,  temporal__api__errordetails__v1__multi_operation_execution_failure__number_ranges,
   (ProtobufCMessageInit) temporal__api__errordetails__v1__multi_operation_execution_failure__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__resource_exhausted_failure__field_descriptors[2] =
+{
+  {
+    "cause",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__ResourceExhaustedFailure, cause),
+    &temporal__api__enums__v1__resource_exhausted_cause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scope",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__ResourceExhaustedFailure, scope),
+    &temporal__api__enums__v1__resource_exhausted_scope__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__errordetails__v1__resource_exhausted_failure__field_indices_by_name[] = {
+  0,   /* field[0] = cause */
+  1,   /* field[1] = scope */
+};
+static const ProtobufCIntRange temporal__api__errordetails__v1__resource_exhausted_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__errordetails__v1__resource_exhausted_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.errordetails.v1.ResourceExhaustedFailure",
+  "ResourceExhaustedFailure",
+  "Temporal__Api__Errordetails__V1__ResourceExhaustedFailure",
+  "temporal.api.errordetails.v1",
+  sizeof(Temporal__Api__Errordetails__V1__ResourceExhaustedFailure),
+  2,
+  temporal__api__errordetails__v1__resource_exhausted_failure__field_descriptors,
+  temporal__api__errordetails__v1__resource_exhausted_failure__field_indices_by_name,
+  1,  temporal__api__errordetails__v1__resource_exhausted_failure__number_ranges,
+  (ProtobufCMessageInit) temporal__api__errordetails__v1__resource_exhausted_failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1903,6 +1903,51 @@ void   temporal__api__history__v1__external_workflow_execution_cancel_requested_
   assert(message->base.descriptor == &temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
+       temporal__api__history__v1__workflow_execution_options_updated_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message)
 {
@@ -2038,7 +2083,7 @@ void   temporal__api__history__v1__workflow_execution_update_completed_event_att
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[49] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[52] =
 {
   {
     "event_id",
@@ -2617,12 +2662,48 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "workflow_execution_options_updated_event_attributes",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, workflow_execution_options_updated_event_attributes),
+    &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_may_ignore",
+    300,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__HistoryEvent, worker_may_ignore),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "user_metadata",
     301,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__History__V1__HistoryEvent, user_metadata),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    302,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, n_links),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, links),
     NULL,
     NULL,
     0,             /* flags */
@@ -2648,6 +2729,7 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   2,   /* field[2] = event_type */
   30,   /* field[30] = external_workflow_execution_cancel_requested_event_attributes */
   42,   /* field[42] = external_workflow_execution_signaled_event_attributes */
+  51,   /* field[51] = links */
   23,   /* field[23] = marker_recorded_event_attributes */
   29,   /* field[29] = request_cancel_external_workflow_execution_failed_event_attributes */
   28,   /* field[28] = request_cancel_external_workflow_execution_initiated_event_attributes */
@@ -2660,12 +2742,14 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   19,   /* field[19] = timer_fired_event_attributes */
   18,   /* field[18] = timer_started_event_attributes */
   43,   /* field[43] = upsert_workflow_search_attributes_event_attributes */
-  48,   /* field[48] = user_metadata */
+  50,   /* field[50] = user_metadata */
+  49,   /* field[49] = worker_may_ignore */
   26,   /* field[26] = workflow_execution_cancel_requested_event_attributes */
   27,   /* field[27] = workflow_execution_canceled_event_attributes */
   5,   /* field[5] = workflow_execution_completed_event_attributes */
   31,   /* field[31] = workflow_execution_continued_as_new_event_attributes */
   6,   /* field[6] = workflow_execution_failed_event_attributes */
+  48,   /* field[48] = workflow_execution_options_updated_event_attributes */
   24,   /* field[24] = workflow_execution_signaled_event_attributes */
   4,   /* field[4] = workflow_execution_started_event_attributes */
   25,   /* field[25] = workflow_execution_terminated_event_attributes */
@@ -2680,14 +2764,15 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   9,   /* field[9] = workflow_task_started_event_attributes */
   11,   /* field[11] = workflow_task_timed_out_event_attributes */
 };
-static const ProtobufCIntRange temporal__api__history__v1__history_event__number_ranges[5 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__history_event__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 5, 3 },
   { 48, 45 },
   { 51, 46 },
-  { 301, 48 },
-  { 0, 49 }
+  { 60, 48 },
+  { 300, 49 },
+  { 0, 52 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__descriptor =
 {
@@ -2697,10 +2782,10 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__desc
   "Temporal__Api__History__V1__HistoryEvent",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__HistoryEvent),
-  49,
+  52,
   temporal__api__history__v1__history_event__field_descriptors,
   temporal__api__history__v1__history_event__field_indices_by_name,
-  5,  temporal__api__history__v1__history_event__number_ranges,
+  6,  temporal__api__history__v1__history_event__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__history_event__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7102,6 +7187,44 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__external_workflow_e
   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__field_indices_by_name,
   1,  temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors[1] =
+{
+  {
+    "attached_request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, attached_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = attached_request_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges[1 + 1] =
+{
+  { 3, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes",
+  "WorkflowExecutionOptionsUpdatedEventAttributes",
+  "Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes),
+  1,
+  temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors,
+  temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__field_descriptors[2] =

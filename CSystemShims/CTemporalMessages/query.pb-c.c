@@ -236,11 +236,11 @@ static const ProtobufCFieldDescriptor temporal__api__query__v1__workflow_query_r
     "error_message",
     3,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
+    PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__Query__V1__WorkflowQueryResult, error_message),
     NULL,
-    &protobuf_c_empty_string,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },

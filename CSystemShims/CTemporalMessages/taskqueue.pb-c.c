@@ -232,6 +232,327 @@ void   temporal__api__taskqueue__v1__task_queue_stats__free_unpacked
   assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_stats__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__taskqueue__v1__task_queue_version_selection__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_SELECTION__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *
+       temporal__api__taskqueue__v1__task_queue_version_selection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_version_selection__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_version_selection__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_INFO__TYPES_INFO_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__taskqueue__v1__task_queue_version_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_version_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *
+       temporal__api__taskqueue__v1__task_queue_version_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_version_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_version_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_version_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_type_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_TYPE_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_type_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_type_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_type_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *
+       temporal__api__taskqueue__v1__task_queue_type_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_type_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_type_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_type_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_status__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueStatus init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_STATUS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_status__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_status__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_status__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueStatus *
+       temporal__api__taskqueue__v1__task_queue_status__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueStatus *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_status__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_status__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_status__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_id_block__init
+                     (Temporal__Api__Taskqueue__V1__TaskIdBlock         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskIdBlock init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_ID_BLOCK__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_id_block__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_id_block__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_id_block__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskIdBlock *
+       temporal__api__taskqueue__v1__task_id_block__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskIdBlock *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_id_block__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_id_block__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_id_block__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_versioning_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSIONING_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
+       temporal__api__taskqueue__v1__task_queue_versioning_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_config__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueConfig init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_config__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueueConfig *
+       temporal__api__taskqueue__v1__task_queue_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueueConfig *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_config__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue__field_descriptors[3] =
 {
   {
@@ -524,5 +845,419 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_stats_
   temporal__api__taskqueue__v1__task_queue_stats__field_indices_by_name,
   1,  temporal__api__taskqueue__v1__task_queue_stats__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_stats__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_version_selection__field_descriptors[3] =
+{
+  {
+    "build_ids",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection, n_build_ids),
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection, build_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unversioned",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection, unversioned),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "all_active",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection, all_active),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_version_selection__field_indices_by_name[] = {
+  2,   /* field[2] = all_active */
+  0,   /* field[0] = build_ids */
+  1,   /* field[1] = unversioned */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_version_selection__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_selection__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueVersionSelection",
+  "TaskQueueVersionSelection",
+  "Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection),
+  3,
+  temporal__api__taskqueue__v1__task_queue_version_selection__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_version_selection__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_version_selection__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_version_selection__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry, value),
+    &temporal__api__taskqueue__v1__task_queue_type_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueVersionInfo.TypesInfoEntry",
+  "TypesInfoEntry",
+  "Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry),
+  2,
+  temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_version_info__field_descriptors[2] =
+{
+  {
+    "types_info",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo, n_types_info),
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo, types_info),
+    &temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_reachability",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo, task_reachability),
+    &temporal__api__enums__v1__build_id_task_reachability__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_version_info__field_indices_by_name[] = {
+  1,   /* field[1] = task_reachability */
+  0,   /* field[0] = types_info */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_version_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueVersionInfo",
+  "TaskQueueVersionInfo",
+  "Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo),
+  2,
+  temporal__api__taskqueue__v1__task_queue_version_info__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_version_info__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_version_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_version_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_type_info__field_descriptors[2] =
+{
+  {
+    "pollers",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo, n_pollers),
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo, pollers),
+    &temporal__api__taskqueue__v1__poller_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stats",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo, stats),
+    &temporal__api__taskqueue__v1__task_queue_stats__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_type_info__field_indices_by_name[] = {
+  0,   /* field[0] = pollers */
+  1,   /* field[1] = stats */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_type_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_type_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueTypeInfo",
+  "TaskQueueTypeInfo",
+  "Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo),
+  2,
+  temporal__api__taskqueue__v1__task_queue_type_info__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_type_info__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_type_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_type_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_status__field_descriptors[5] =
+{
+  {
+    "backlog_count_hint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueStatus, backlog_count_hint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "read_level",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueStatus, read_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ack_level",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueStatus, ack_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rate_per_second",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueStatus, rate_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_id_block",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueStatus, task_id_block),
+    &temporal__api__taskqueue__v1__task_id_block__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_status__field_indices_by_name[] = {
+  2,   /* field[2] = ack_level */
+  0,   /* field[0] = backlog_count_hint */
+  3,   /* field[3] = rate_per_second */
+  1,   /* field[1] = read_level */
+  4,   /* field[4] = task_id_block */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_status__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_status__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueStatus",
+  "TaskQueueStatus",
+  "Temporal__Api__Taskqueue__V1__TaskQueueStatus",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueStatus),
+  5,
+  temporal__api__taskqueue__v1__task_queue_status__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_status__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_status__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_status__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_id_block__field_descriptors[2] =
+{
+  {
+    "start_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskIdBlock, start_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskIdBlock, end_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_id_block__field_indices_by_name[] = {
+  1,   /* field[1] = end_id */
+  0,   /* field[0] = start_id */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_id_block__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_id_block__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskIdBlock",
+  "TaskIdBlock",
+  "Temporal__Api__Taskqueue__V1__TaskIdBlock",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskIdBlock),
+  2,
+  temporal__api__taskqueue__v1__task_id_block__field_descriptors,
+  temporal__api__taskqueue__v1__task_id_block__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_id_block__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_id_block__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors[1] =
+{
+  {
+    "current_version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, current_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name[] = {
+  0,   /* field[0] = current_version */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueVersioningInfo",
+  "TaskQueueVersioningInfo",
+  "Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo),
+  1,
+  temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_versioning_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__taskqueue__v1__task_queue_config__field_descriptors NULL
+#define temporal__api__taskqueue__v1__task_queue_config__field_indices_by_name NULL
+#define temporal__api__taskqueue__v1__task_queue_config__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueConfig",
+  "TaskQueueConfig",
+  "Temporal__Api__Taskqueue__V1__TaskQueueConfig",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueConfig),
+  0,
+  temporal__api__taskqueue__v1__task_queue_config__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_config__field_indices_by_name,
+  0,  temporal__api__taskqueue__v1__task_queue_config__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

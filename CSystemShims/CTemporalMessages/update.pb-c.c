@@ -463,7 +463,7 @@ const ProtobufCMessageDescriptor temporal__api__update__v1__meta__descriptor =
   (ProtobufCMessageInit) temporal__api__update__v1__meta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_descriptors[4] =
 {
   {
     "meta",
@@ -501,16 +501,30 @@ static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "links",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Update__V1__Request, n_links),
+    offsetof(Temporal__Api__Update__V1__Request, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__update__v1__request__field_indices_by_name[] = {
   1,   /* field[1] = input */
+  3,   /* field[3] = links */
   0,   /* field[0] = meta */
   2,   /* field[2] = request_id */
 };
-static const ProtobufCIntRange temporal__api__update__v1__request__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__update__v1__request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 5, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__update__v1__request__descriptor =
 {
@@ -520,10 +534,10 @@ const ProtobufCMessageDescriptor temporal__api__update__v1__request__descriptor 
   "Temporal__Api__Update__V1__Request",
   "temporal.api.update.v1",
   sizeof(Temporal__Api__Update__V1__Request),
-  3,
+  4,
   temporal__api__update__v1__request__field_descriptors,
   temporal__api__update__v1__request__field_indices_by_name,
-  1,  temporal__api__update__v1__request__number_ranges,
+  2,  temporal__api__update__v1__request__number_ranges,
   (ProtobufCMessageInit) temporal__api__update__v1__request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -52,6 +52,12 @@ void   temporal__api__workflow__v1__workflow_execution_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry         *message)
+{
+  static const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__REQUEST_ID_INFOS_ENTRY__INIT;
+  *message = init_value;
+}
 void   temporal__api__workflow__v1__workflow_execution_extended_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo         *message)
 {
@@ -289,7 +295,187 @@ void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[18] =
+void   temporal__api__workflow__v1__on_conflict_options__init
+                     (Temporal__Api__Workflow__V1__OnConflictOptions         *message)
+{
+  static const Temporal__Api__Workflow__V1__OnConflictOptions init_value = TEMPORAL__API__WORKFLOW__V1__ON_CONFLICT_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__on_conflict_options__get_packed_size
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__on_conflict_options__pack
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__on_conflict_options__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__OnConflictOptions *
+       temporal__api__workflow__v1__on_conflict_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__OnConflictOptions *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__on_conflict_options__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__on_conflict_options__free_unpacked
+                     (Temporal__Api__Workflow__V1__OnConflictOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__on_conflict_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__request_id_info__init
+                     (Temporal__Api__Workflow__V1__RequestIdInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__RequestIdInfo init_value = TEMPORAL__API__WORKFLOW__V1__REQUEST_ID_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__request_id_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__request_id_info__pack
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__request_id_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__RequestIdInfo *
+       temporal__api__workflow__v1__request_id_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__RequestIdInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__request_id_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__request_id_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__RequestIdInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__request_id_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__reset_points__init
+                     (Temporal__Api__Workflow__V1__ResetPoints         *message)
+{
+  static const Temporal__Api__Workflow__V1__ResetPoints init_value = TEMPORAL__API__WORKFLOW__V1__RESET_POINTS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__reset_points__get_packed_size
+                     (const Temporal__Api__Workflow__V1__ResetPoints *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__reset_points__pack
+                     (const Temporal__Api__Workflow__V1__ResetPoints *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__reset_points__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__ResetPoints *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__ResetPoints *
+       temporal__api__workflow__v1__reset_points__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__ResetPoints *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__reset_points__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__reset_points__free_unpacked
+                     (Temporal__Api__Workflow__V1__ResetPoints *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_points__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__reset_point_info__init
+                     (Temporal__Api__Workflow__V1__ResetPointInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__ResetPointInfo init_value = TEMPORAL__API__WORKFLOW__V1__RESET_POINT_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__reset_point_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__reset_point_info__pack
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__reset_point_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__ResetPointInfo *
+       temporal__api__workflow__v1__reset_point_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__ResetPointInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__reset_point_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__reset_point_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__ResetPointInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[19] =
 {
   {
     "execution",
@@ -424,6 +610,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "auto_reset_points",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, auto_reset_points),
+    &temporal__api__workflow__v1__reset_points__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "task_queue",
     13,
     PROTOBUF_C_LABEL_NONE,
@@ -509,33 +707,33 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
   },
 };
 static const unsigned temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name[] = {
+  11,   /* field[11] = auto_reset_points */
   3,   /* field[3] = close_time */
   0,   /* field[0] = execution */
-  14,   /* field[14] = execution_duration */
+  15,   /* field[15] = execution_duration */
   8,   /* field[8] = execution_time */
-  16,   /* field[16] = first_run_id */
+  17,   /* field[17] = first_run_id */
   5,   /* field[5] = history_length */
-  13,   /* field[13] = history_size_bytes */
+  14,   /* field[14] = history_size_bytes */
   9,   /* field[9] = memo */
   7,   /* field[7] = parent_execution */
   6,   /* field[6] = parent_namespace_id */
-  17,   /* field[17] = priority */
-  15,   /* field[15] = root_execution */
+  18,   /* field[18] = priority */
+  16,   /* field[16] = root_execution */
   10,   /* field[10] = search_attributes */
   2,   /* field[2] = start_time */
-  12,   /* field[12] = state_transition_count */
+  13,   /* field[13] = state_transition_count */
   4,   /* field[4] = status */
-  11,   /* field[11] = task_queue */
+  12,   /* field[12] = task_queue */
   1,   /* field[1] = type */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[5 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[4 + 1] =
 {
   { 1, 0 },
-  { 13, 11 },
-  { 17, 14 },
-  { 21, 16 },
-  { 24, 17 },
-  { 0, 18 }
+  { 17, 15 },
+  { 21, 17 },
+  { 24, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor =
 {
@@ -545,14 +743,65 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo),
-  18,
+  19,
   temporal__api__workflow__v1__workflow_execution_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name,
-  5,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
+  4,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry, value),
+    &temporal__api__workflow__v1__request_id_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.RequestIdInfosEntry",
+  "RequestIdInfosEntry",
+  "Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry),
+  2,
+  temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__field_descriptors,
+  temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__field_indices_by_name,
+  1,  temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[6] =
 {
   {
     "execution_expiration_time",
@@ -602,18 +851,44 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_run_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo, reset_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id_infos",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo, n_request_id_infos),
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo, request_id_infos),
+    &temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflow__v1__workflow_execution_extended_info__field_indices_by_name[] = {
   2,   /* field[2] = cancel_requested */
   0,   /* field[0] = execution_expiration_time */
   3,   /* field[3] = original_start_time */
+  5,   /* field[5] = request_id_infos */
+  4,   /* field[4] = reset_run_id */
   1,   /* field[1] = run_expiration_time */
 };
 static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 5, 3 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor =
 {
@@ -623,7 +898,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo),
-  4,
+  6,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_indices_by_name,
   2,  temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges,
@@ -1274,5 +1549,263 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_i
   temporal__api__workflow__v1__pending_activity_info__field_indices_by_name,
   3,  temporal__api__workflow__v1__pending_activity_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__pending_activity_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__on_conflict_options__field_descriptors[2] =
+{
+  {
+    "attach_request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__OnConflictOptions, attach_request_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attach_links",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__OnConflictOptions, attach_links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__on_conflict_options__field_indices_by_name[] = {
+  1,   /* field[1] = attach_links */
+  0,   /* field[0] = attach_request_id */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__on_conflict_options__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 3, 1 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.OnConflictOptions",
+  "OnConflictOptions",
+  "Temporal__Api__Workflow__V1__OnConflictOptions",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__OnConflictOptions),
+  2,
+  temporal__api__workflow__v1__on_conflict_options__field_descriptors,
+  temporal__api__workflow__v1__on_conflict_options__field_indices_by_name,
+  2,  temporal__api__workflow__v1__on_conflict_options__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__on_conflict_options__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__request_id_info__field_descriptors[3] =
+{
+  {
+    "event_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__RequestIdInfo, event_type),
+    &temporal__api__enums__v1__event_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__RequestIdInfo, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "buffered",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__RequestIdInfo, buffered),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__request_id_info__field_indices_by_name[] = {
+  2,   /* field[2] = buffered */
+  1,   /* field[1] = event_id */
+  0,   /* field[0] = event_type */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__request_id_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__request_id_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.RequestIdInfo",
+  "RequestIdInfo",
+  "Temporal__Api__Workflow__V1__RequestIdInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__RequestIdInfo),
+  3,
+  temporal__api__workflow__v1__request_id_info__field_descriptors,
+  temporal__api__workflow__v1__request_id_info__field_indices_by_name,
+  1,  temporal__api__workflow__v1__request_id_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__request_id_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__reset_points__field_descriptors[1] =
+{
+  {
+    "points",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__ResetPoints, n_points),
+    offsetof(Temporal__Api__Workflow__V1__ResetPoints, points),
+    &temporal__api__workflow__v1__reset_point_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__reset_points__field_indices_by_name[] = {
+  0,   /* field[0] = points */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__reset_points__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_points__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.ResetPoints",
+  "ResetPoints",
+  "Temporal__Api__Workflow__V1__ResetPoints",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__ResetPoints),
+  1,
+  temporal__api__workflow__v1__reset_points__field_descriptors,
+  temporal__api__workflow__v1__reset_points__field_indices_by_name,
+  1,  temporal__api__workflow__v1__reset_points__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__reset_points__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__reset_point_info__field_descriptors[6] =
+{
+  {
+    "binary_checksum",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, binary_checksum),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_workflow_task_completed_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, first_workflow_task_completed_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "create_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, create_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "resettable",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, resettable),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "build_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, build_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__reset_point_info__field_indices_by_name[] = {
+  0,   /* field[0] = binary_checksum */
+  5,   /* field[5] = build_id */
+  3,   /* field[3] = create_time */
+  2,   /* field[2] = first_workflow_task_completed_id */
+  4,   /* field[4] = resettable */
+  1,   /* field[1] = run_id */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__reset_point_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 6, 4 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.ResetPointInfo",
+  "ResetPointInfo",
+  "Temporal__Api__Workflow__V1__ResetPointInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__ResetPointInfo),
+  6,
+  temporal__api__workflow__v1__reset_point_info__field_descriptors,
+  temporal__api__workflow__v1__reset_point_info__field_indices_by_name,
+  2,  temporal__api__workflow__v1__reset_point_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__reset_point_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -835,6 +835,12 @@ void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__fr
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init
+                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__CAPABILITIES__INIT;
+  *message = init_value;
+}
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry         *message)
 {
@@ -3052,6 +3058,24 @@ void   temporal__api__workflowservice__v1__describe_task_queue_request__free_unp
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_task_queue_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__EFFECTIVE_RATE_LIMIT__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__VERSIONS_INFO_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__STATS_BY_PRIORITY_KEY_ENTRY__INIT;
+  *message = init_value;
+}
 void   temporal__api__workflowservice__v1__describe_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse         *message)
 {
@@ -4933,7 +4957,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_namesp
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_namespaces_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[21] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[23] =
 {
   {
     "namespace",
@@ -5176,6 +5200,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "links",
+    24,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, n_links),
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "on_conflict_options",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, on_conflict_options),
+    &temporal__api__workflow__v1__on_conflict_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     27,
     PROTOBUF_C_LABEL_NONE,
@@ -5193,9 +5241,11 @@ static const unsigned temporal__api__workflowservice__v1__start_workflow_executi
   15,   /* field[15] = header */
   8,   /* field[8] = identity */
   4,   /* field[4] = input */
+  20,   /* field[20] = links */
   13,   /* field[13] = memo */
   0,   /* field[0] = namespace */
-  20,   /* field[20] = priority */
+  21,   /* field[21] = on_conflict_options */
+  22,   /* field[22] = priority */
   16,   /* field[16] = request_eager_execution */
   9,   /* field[9] = request_id */
   11,   /* field[11] = retry_policy */
@@ -5216,8 +5266,8 @@ static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflo
   { 1, 0 },
   { 20, 17 },
   { 22, 18 },
-  { 27, 20 },
-  { 0, 21 }
+  { 26, 21 },
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor =
 {
@@ -5227,14 +5277,14 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workf
   "Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest),
-  21,
+  23,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_indices_by_name,
   4,  temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_response__field_descriptors[6] =
 {
   {
     "run_id",
@@ -5273,6 +5323,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "link",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse, link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "status",
     5,
     PROTOBUF_C_LABEL_NONE,
@@ -5299,16 +5361,16 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
 };
 static const unsigned temporal__api__workflowservice__v1__start_workflow_execution_response__field_indices_by_name[] = {
   1,   /* field[1] = eager_workflow_task */
-  4,   /* field[4] = first_execution_run_id */
+  5,   /* field[5] = first_execution_run_id */
+  3,   /* field[3] = link */
   0,   /* field[0] = run_id */
   2,   /* field[2] = started */
-  3,   /* field[3] = status */
+  4,   /* field[4] = status */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflow_execution_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflow_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 5, 3 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor =
 {
@@ -5318,14 +5380,14 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workf
   "Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse),
-  5,
+  6,
   temporal__api__workflowservice__v1__start_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__start_workflow_execution_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__start_workflow_execution_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__start_workflow_execution_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors[22] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors[23] =
 {
   {
     "namespace",
@@ -5580,6 +5642,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "links",
+    24,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest, n_links),
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     26,
     PROTOBUF_C_LABEL_NONE,
@@ -5597,9 +5671,10 @@ static const unsigned temporal__api__workflowservice__v1__signal_with_start_work
   17,   /* field[17] = header */
   8,   /* field[8] = identity */
   4,   /* field[4] = input */
+  21,   /* field[21] = links */
   15,   /* field[15] = memo */
   0,   /* field[0] = namespace */
-  21,   /* field[21] = priority */
+  22,   /* field[22] = priority */
   9,   /* field[9] = request_id */
   13,   /* field[13] = retry_policy */
   16,   /* field[16] = search_attributes */
@@ -5621,8 +5696,8 @@ static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_with_s
   { 1, 0 },
   { 15, 13 },
   { 22, 19 },
-  { 26, 21 },
-  { 0, 22 }
+  { 26, 22 },
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor =
 {
@@ -5632,14 +5707,14 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with
   "Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest),
-  22,
+  23,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_indices_by_name,
   4,  temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__field_descriptors[4] =
 {
   {
     "run_id",
@@ -5666,6 +5741,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "signal_link",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse, signal_link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "first_execution_run_id",
     4,
     PROTOBUF_C_LABEL_NONE,
@@ -5679,15 +5766,15 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal
   },
 };
 static const unsigned temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__field_indices_by_name[] = {
-  2,   /* field[2] = first_execution_run_id */
+  3,   /* field[3] = first_execution_run_id */
   0,   /* field[0] = run_id */
+  2,   /* field[2] = signal_link */
   1,   /* field[1] = started */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 4, 2 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor =
 {
@@ -5697,10 +5784,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with
   "Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse),
-  3,
+  4,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5988,7 +6075,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[4] =
 {
   {
     "namespace",
@@ -6026,16 +6113,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_instance_key",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest, worker_instance_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name[] = {
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   1,   /* field[1] = task_queue */
+  3,   /* field[3] = worker_instance_key */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 8, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor =
 {
@@ -6045,10 +6146,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   "Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest),
-  3,
+  4,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name,
-  1,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6323,6 +6424,44 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_task_queue_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__field_descriptors[1] =
+{
+  {
+    "discard_speculative_workflow_task_with_events",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities, discard_speculative_workflow_task_with_events),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__field_indices_by_name[] = {
+  0,   /* field[0] = discard_speculative_workflow_task_with_events */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RespondWorkflowTaskCompletedRequest.Capabilities",
+  "Capabilities",
+  "Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities),
+  1,
+  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__field_descriptors,
+  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__field_descriptors[2] =
 {
   {
@@ -6374,7 +6513,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[13] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[14] =
 {
   {
     "task_token",
@@ -6532,9 +6671,22 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "capabilities",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest, capabilities),
+    &temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name[] = {
   6,   /* field[6] = binary_checksum */
+  13,   /* field[13] = capabilities */
   1,   /* field[1] = commands */
   5,   /* field[5] = force_create_new_workflow_task */
   2,   /* field[2] = identity */
@@ -6551,7 +6703,7 @@ static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_
 static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor =
 {
@@ -6561,7 +6713,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   "Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest),
-  13,
+  14,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges,
@@ -6741,7 +6893,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_failed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -6791,17 +6943,31 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_instance_key",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest, worker_instance_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_indices_by_name[] = {
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   1,   /* field[1] = task_queue */
   3,   /* field[3] = task_queue_metadata */
+  4,   /* field[4] = worker_instance_key */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 8, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor =
 {
@@ -6811,10 +6977,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest),
-  4,
+  5,
   temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_indices_by_name,
-  1,  temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8060,7 +8226,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_act
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_activity_task_canceled_by_id_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -8134,10 +8300,23 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reques
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "links",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest, n_links),
+    offsetof(Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__field_indices_by_name[] = {
   4,   /* field[4] = first_execution_run_id */
   2,   /* field[2] = identity */
+  6,   /* field[6] = links */
   0,   /* field[0] = namespace */
   5,   /* field[5] = reason */
   3,   /* field[3] = request_id */
@@ -8146,7 +8325,7 @@ static const unsigned temporal__api__workflowservice__v1__request_cancel_workflo
 static const ProtobufCIntRange temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor =
 {
@@ -8156,7 +8335,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__request_can
   "Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionRequest),
-  6,
+  7,
   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__number_ranges,
@@ -8181,7 +8360,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__request_can
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_request__field_descriptors[8] =
 {
   {
     "namespace",
@@ -8267,21 +8446,35 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "links",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest, n_links),
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__signal_workflow_execution_request__field_indices_by_name[] = {
   6,   /* field[6] = header */
   4,   /* field[4] = identity */
   3,   /* field[3] = input */
+  7,   /* field[7] = links */
   0,   /* field[0] = namespace */
   5,   /* field[5] = request_id */
   2,   /* field[2] = signal_name */
   1,   /* field[1] = workflow_execution */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_workflow_execution_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_workflow_execution_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 8, 6 },
-  { 0, 7 }
+  { 10, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor =
 {
@@ -8291,16 +8484,36 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_work
   "Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest),
-  7,
+  8,
   temporal__api__workflowservice__v1__signal_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__signal_workflow_execution_request__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__signal_workflow_execution_request__number_ranges,
+  3,  temporal__api__workflowservice__v1__signal_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define temporal__api__workflowservice__v1__signal_workflow_execution_response__field_descriptors NULL
-#define temporal__api__workflowservice__v1__signal_workflow_execution_response__field_indices_by_name NULL
-#define temporal__api__workflowservice__v1__signal_workflow_execution_response__number_ranges NULL
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_response__field_descriptors[1] =
+{
+  {
+    "link",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse, link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__signal_workflow_execution_response__field_indices_by_name[] = {
+  0,   /* field[0] = link */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_workflow_execution_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -8309,14 +8522,14 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_work
   "Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse),
-  0,
+  1,
   temporal__api__workflowservice__v1__signal_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__signal_workflow_execution_response__field_indices_by_name,
-  0,  temporal__api__workflowservice__v1__signal_workflow_execution_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__signal_workflow_execution_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -8390,11 +8603,24 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__termin
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "links",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest, n_links),
+    offsetof(Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__terminate_workflow_execution_request__field_indices_by_name[] = {
   3,   /* field[3] = details */
   5,   /* field[5] = first_execution_run_id */
   4,   /* field[4] = identity */
+  6,   /* field[6] = links */
   0,   /* field[0] = namespace */
   2,   /* field[2] = reason */
   1,   /* field[1] = workflow_execution */
@@ -8402,7 +8628,7 @@ static const unsigned temporal__api__workflowservice__v1__terminate_workflow_exe
 static const ProtobufCIntRange temporal__api__workflowservice__v1__terminate_workflow_execution_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor =
 {
@@ -8412,7 +8638,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_w
   "Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest),
-  6,
+  7,
   temporal__api__workflowservice__v1__terminate_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__terminate_workflow_execution_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__terminate_workflow_execution_request__number_ranges,
@@ -8760,11 +8986,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     "error_message",
     4,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
+    PROTOBUF_C_TYPE_BYTES,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest, error_message),
     NULL,
-    &protobuf_c_empty_string,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
@@ -8909,7 +9135,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_stick
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__reset_sticky_task_queue_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors[8] =
 {
   {
     "namespace",
@@ -8971,18 +9197,57 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__shutdo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_instance_key",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest, worker_instance_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue_types",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_ENUM,
+    offsetof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest, n_task_queue_types),
+    offsetof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest, task_queue_types),
+    &temporal__api__enums__v1__task_queue_type__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__shutdown_worker_request__field_indices_by_name[] = {
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   3,   /* field[3] = reason */
   1,   /* field[1] = sticky_task_queue */
+  6,   /* field[6] = task_queue */
+  7,   /* field[7] = task_queue_types */
   4,   /* field[4] = worker_heartbeat */
+  5,   /* field[5] = worker_instance_key */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__shutdown_worker_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_worker_request__descriptor =
 {
@@ -8992,7 +9257,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__shutdown_wo
   "Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest),
-  5,
+  8,
   temporal__api__workflowservice__v1__shutdown_worker_request__field_descriptors,
   temporal__api__workflowservice__v1__shutdown_worker_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__shutdown_worker_request__number_ranges,
@@ -9394,7 +9659,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__query_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[3] =
 {
   {
     "query_result",
@@ -9420,15 +9685,28 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "link",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse, link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name[] = {
+  2,   /* field[2] = link */
   1,   /* field[1] = query_rejected */
   0,   /* field[0] = query_result */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__query_workflow_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_response__descriptor =
 {
@@ -9438,7 +9716,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   "Temporal__Api__Workflowservice__V1__QueryWorkflowResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse),
-  2,
+  3,
   temporal__api__workflowservice__v1__query_workflow_response__field_descriptors,
   temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__query_workflow_response__number_ranges,
@@ -9600,7 +9878,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_wo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__field_descriptors[11] =
 {
   {
     "namespace",
@@ -9639,6 +9917,54 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "include_task_queue_status",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, include_task_queue_status),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "api_mode",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, api_mode),
+    &temporal__api__enums__v1__describe_task_queue_mode__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "versions",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, versions),
+    &temporal__api__taskqueue__v1__task_queue_version_selection__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue_types",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_ENUM,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, n_task_queue_types),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, task_queue_types),
+    &temporal__api__enums__v1__task_queue_type__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "report_stats",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -9650,18 +9976,60 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "report_pollers",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, report_pollers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "report_task_reachability",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, report_task_reachability),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "report_config",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest, report_config),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__describe_task_queue_request__field_indices_by_name[] = {
+  4,   /* field[4] = api_mode */
+  3,   /* field[3] = include_task_queue_status */
   0,   /* field[0] = namespace */
-  3,   /* field[3] = report_stats */
+  10,   /* field[10] = report_config */
+  8,   /* field[8] = report_pollers */
+  7,   /* field[7] = report_stats */
+  9,   /* field[9] = report_task_reachability */
   1,   /* field[1] = task_queue */
   2,   /* field[2] = task_queue_type */
+  6,   /* field[6] = task_queue_types */
+  5,   /* field[5] = versions */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 8, 3 },
-  { 0, 4 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__descriptor =
 {
@@ -9671,14 +10039,167 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_ta
   "Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest),
-  4,
+  11,
   temporal__api__workflowservice__v1__describe_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__describe_task_queue_request__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__describe_task_queue_request__number_ranges,
+  1,  temporal__api__workflowservice__v1__describe_task_queue_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__field_descriptors[2] =
+{
+  {
+    "requests_per_second",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit, requests_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rate_limit_source",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit, rate_limit_source),
+    &temporal__api__enums__v1__rate_limit_source__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__field_indices_by_name[] = {
+  1,   /* field[1] = rate_limit_source */
+  0,   /* field[0] = requests_per_second */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeTaskQueueResponse.EffectiveRateLimit",
+  "EffectiveRateLimit",
+  "Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit),
+  2,
+  temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__field_descriptors,
+  temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry, value),
+    &temporal__api__taskqueue__v1__task_queue_version_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeTaskQueueResponse.VersionsInfoEntry",
+  "VersionsInfoEntry",
+  "Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry),
+  2,
+  temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__field_descriptors,
+  temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry, value),
+    &temporal__api__taskqueue__v1__task_queue_stats__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeTaskQueueResponse.StatsByPriorityKeyEntry",
+  "StatsByPriorityKeyEntry",
+  "Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry),
+  2,
+  temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__field_descriptors,
+  temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__field_descriptors[8] =
 {
   {
     "pollers",
@@ -9688,6 +10209,42 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, n_pollers),
     offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, pollers),
     &temporal__api__taskqueue__v1__poller_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue_status",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, task_queue_status),
+    &temporal__api__taskqueue__v1__task_queue_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "versions_info",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, n_versions_info),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, versions_info),
+    &temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "versioning_info",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, versioning_info),
+    &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor,
     NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -9704,16 +10261,57 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "config",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, config),
+    &temporal__api__taskqueue__v1__task_queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "effective_rate_limit",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, effective_rate_limit),
+    &temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stats_by_priority_key",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, n_stats_by_priority_key),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse, stats_by_priority_key),
+    &temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__describe_task_queue_response__field_indices_by_name[] = {
+  5,   /* field[5] = config */
+  6,   /* field[6] = effective_rate_limit */
   0,   /* field[0] = pollers */
-  1,   /* field[1] = stats */
+  4,   /* field[4] = stats */
+  7,   /* field[7] = stats_by_priority_key */
+  1,   /* field[1] = task_queue_status */
+  3,   /* field[3] = versioning_info */
+  2,   /* field[2] = versions_info */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_task_queue_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 5, 1 },
-  { 0, 2 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__descriptor =
 {
@@ -9723,10 +10321,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_ta
   "Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse),
-  2,
+  8,
   temporal__api__workflowservice__v1__describe_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__describe_task_queue_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__describe_task_queue_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__describe_task_queue_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_task_queue_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9820,7 +10418,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_work
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors[4] =
 {
   {
     "update_ref",
@@ -9858,8 +10456,21 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "link",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse, link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__update_workflow_execution_response__field_indices_by_name[] = {
+  3,   /* field[3] = link */
   1,   /* field[1] = outcome */
   2,   /* field[2] = stage */
   0,   /* field[0] = update_ref */
@@ -9867,7 +10478,7 @@ static const unsigned temporal__api__workflowservice__v1__update_workflow_execut
 static const ProtobufCIntRange temporal__api__workflowservice__v1__update_workflow_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor =
 {
@@ -9877,7 +10488,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_work
   "Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse),
-  3,
+  4,
   temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__update_workflow_execution_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__update_workflow_execution_response__number_ranges,
@@ -11157,7 +11768,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_activ
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__pause_activity_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors[9] =
 {
   {
     "namespace",
@@ -11255,11 +11866,24 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpaus
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "jitter",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseActivityRequest, jitter),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__unpause_activity_request__field_indices_by_name[] = {
   1,   /* field[1] = execution */
   3,   /* field[3] = id */
   2,   /* field[2] = identity */
+  8,   /* field[8] = jitter */
   0,   /* field[0] = namespace */
   6,   /* field[6] = reset_attempts */
   7,   /* field[7] = reset_heartbeat */
@@ -11269,7 +11893,7 @@ static const unsigned temporal__api__workflowservice__v1__unpause_activity_reque
 static const ProtobufCIntRange temporal__api__workflowservice__v1__unpause_activity_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_activity_request__descriptor =
 {
@@ -11279,7 +11903,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_act
   "Temporal__Api__Workflowservice__V1__UnpauseActivityRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__UnpauseActivityRequest),
-  8,
+  9,
   temporal__api__workflowservice__v1__unpause_activity_request__field_descriptors,
   temporal__api__workflowservice__v1__unpause_activity_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__unpause_activity_request__number_ranges,
@@ -11304,7 +11928,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_act
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__unpause_activity_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_activity_request__field_descriptors[9] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_activity_request__field_descriptors[10] =
 {
   {
     "namespace",
@@ -11391,6 +12015,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "jitter",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ResetActivityRequest, jitter),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "restore_original_options",
     9,
     PROTOBUF_C_LABEL_NONE,
@@ -11419,18 +12055,18 @@ static const unsigned temporal__api__workflowservice__v1__reset_activity_request
   1,   /* field[1] = execution */
   3,   /* field[3] = id */
   2,   /* field[2] = identity */
+  7,   /* field[7] = jitter */
   6,   /* field[6] = keep_paused */
-  8,   /* field[8] = match_all */
+  9,   /* field[9] = match_all */
   0,   /* field[0] = namespace */
   5,   /* field[5] = reset_heartbeat */
-  7,   /* field[7] = restore_original_options */
+  8,   /* field[8] = restore_original_options */
   4,   /* field[4] = type */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__reset_activity_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__reset_activity_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 9, 7 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_activity_request__descriptor =
 {
@@ -11440,10 +12076,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_activ
   "Temporal__Api__Workflowservice__V1__ResetActivityRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__ResetActivityRequest),
-  9,
+  10,
   temporal__api__workflowservice__v1__reset_activity_request__field_descriptors,
   temporal__api__workflowservice__v1__reset_activity_request__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__reset_activity_request__number_ranges,
+  1,  temporal__api__workflowservice__v1__reset_activity_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__reset_activity_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -48,6 +48,7 @@ extension Temporal.HistoryEvent.Attributes {
         case .workflowExecutionUpdateAcceptedEventAttributes: .workflowExecutionUpdateAccepted
         case .workflowExecutionUpdateCompletedEventAttributes: .workflowExecutionUpdateCompleted
         case .workflowExecutionUpdateAdmittedEventAttributes: .workflowExecutionUpdateAdmitted
+        case .workflowExecutionOptionsUpdatedEventAttributes: .workflowExecutionOptionsUpdated
         }
     }
 

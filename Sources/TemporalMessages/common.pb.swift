@@ -519,3 +519,262 @@ extension Temporal.RetryPolicy: ProtobufMessage {
         raw.pointee.non_retryable_error_types = writer.list(self.nonRetryableErrorTypes) { element in writer.textEvenIfEmpty(element) }
     }
 }
+
+extension Temporal {
+    public struct Priority: ComparedByEncoding {
+        public var priorityKey: Int32
+        public var fairnessKey: String
+        public var fairnessWeight: Float
+
+        public init(priorityKey: Int32 = 0, fairnessKey: String = "", fairnessWeight: Float = 0) {
+            self.priorityKey = priorityKey
+            self.fairnessKey = fairnessKey
+            self.fairnessWeight = fairnessWeight
+        }
+    }
+}
+
+extension Temporal.Priority: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__Priority
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__priority__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.Priority" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__priority__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            priorityKey: raw.pointee.priority_key,
+            fairnessKey: try FieldReader.text(raw.pointee.fairness_key, "temporal.api.common.v1.Priority.fairness_key"),
+            fairnessWeight: raw.pointee.fairness_weight)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.priority_key = self.priorityKey
+        raw.pointee.fairness_key = writer.text(self.fairnessKey)
+        raw.pointee.fairness_weight = self.fairnessWeight
+    }
+}
+
+extension Temporal {
+    /// What an answer refers to. The links of requests are passed on as they came.
+    public struct Link: ComparedByEncoding {
+        public var variant: Variant?
+
+        public init(variant: Variant? = nil) {
+            self.variant = variant
+        }
+    }
+}
+
+extension Temporal.Link {
+    public enum Variant: Equatable, Sendable {
+        case workflowEvent(Temporal.Link.WorkflowEvent)
+        case workflow(Temporal.Link.Workflow)
+    }
+}
+
+extension Temporal.Link: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__Link
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.Link" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__link__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            variant: try Variant.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.variant?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.Link.Variant {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.Link.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.variant_case.rawValue {
+        case 1: .workflowEvent(try FieldReader.present(raw.pointee.workflow_event, "temporal.api.common.v1.Link.workflow_event"))
+        case 5: .workflow(try FieldReader.present(raw.pointee.workflow, "temporal.api.common.v1.Link.workflow"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.Link.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .workflowEvent(let value):
+            raw.pointee.variant_case.rawValue = 1
+            raw.pointee.workflow_event = writer.present(value)
+        case .workflow(let value):
+            raw.pointee.variant_case.rawValue = 5
+            raw.pointee.workflow = writer.present(value)
+        }
+    }
+}
+
+extension Temporal.Link {
+    public struct WorkflowEvent: Equatable, Sendable {
+        public var namespace: String
+        public var workflowID: String
+        public var runID: String
+        public var reference: Reference?
+
+        public init(namespace: String = "", workflowID: String = "", runID: String = "", reference: Reference? = nil) {
+            self.namespace = namespace
+            self.workflowID = workflowID
+            self.runID = runID
+            self.reference = reference
+        }
+    }
+}
+
+extension Temporal.Link.WorkflowEvent {
+    public enum Reference: Equatable, Sendable {
+        case eventRef(Temporal.Link.WorkflowEvent.EventReference)
+        case requestIDRef(Temporal.Link.WorkflowEvent.RequestIdReference)
+    }
+}
+
+extension Temporal.Link.WorkflowEvent: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__WorkflowEvent
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__workflow_event__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.WorkflowEvent.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.common.v1.Link.WorkflowEvent.workflow_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.WorkflowEvent.run_id"),
+            reference: try Reference.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.text(self.runID)
+        self.reference?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.Link.WorkflowEvent.Reference {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.Link.WorkflowEvent.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.reference_case.rawValue {
+        case 100: .eventRef(try FieldReader.present(raw.pointee.event_ref, "temporal.api.common.v1.Link.WorkflowEvent.event_ref"))
+        case 101: .requestIDRef(try FieldReader.present(raw.pointee.request_id_ref, "temporal.api.common.v1.Link.WorkflowEvent.request_id_ref"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.Link.WorkflowEvent.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .eventRef(let value):
+            raw.pointee.reference_case.rawValue = 100
+            raw.pointee.event_ref = writer.present(value)
+        case .requestIDRef(let value):
+            raw.pointee.reference_case.rawValue = 101
+            raw.pointee.request_id_ref = writer.present(value)
+        }
+    }
+}
+
+extension Temporal.Link.WorkflowEvent {
+    public struct EventReference: Equatable, Sendable {
+        public var eventID: Int64
+        public var eventType: Temporal.EventType
+
+        public init(eventID: Int64 = 0, eventType: Temporal.EventType = .unspecified) {
+            self.eventID = eventID
+            self.eventType = eventType
+        }
+    }
+}
+
+extension Temporal.Link.WorkflowEvent.EventReference: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__workflow_event__event_reference__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            eventID: raw.pointee.event_id,
+            eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.event_id = self.eventID
+        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
+    }
+}
+
+extension Temporal.Link.WorkflowEvent {
+    public struct RequestIdReference: Equatable, Sendable {
+        public var requestID: String
+        public var eventType: Temporal.EventType
+
+        public init(requestID: String = "", eventType: Temporal.EventType = .unspecified) {
+            self.requestID = requestID
+            self.eventType = eventType
+        }
+    }
+}
+
+extension Temporal.Link.WorkflowEvent.RequestIdReference: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__workflow_event__request_id_reference__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.common.v1.Link.WorkflowEvent.RequestIdReference.request_id"),
+            eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
+    }
+}
+
+extension Temporal.Link {
+    public struct Workflow: Equatable, Sendable {
+        public var namespace: String
+        public var workflowID: String
+        public var runID: String
+        public var reason: String
+
+        public init(namespace: String = "", workflowID: String = "", runID: String = "", reason: String = "") {
+            self.namespace = namespace
+            self.workflowID = workflowID
+            self.runID = runID
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.Link.Workflow: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__Workflow
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__workflow__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.Workflow.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.common.v1.Link.Workflow.workflow_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Workflow.run_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.common.v1.Link.Workflow.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}

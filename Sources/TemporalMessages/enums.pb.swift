@@ -1233,3 +1233,155 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum DescribeTaskQueueMode: ProtobufEnum {
+        case unspecified
+        case enhanced
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .enhanced
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .enhanced: 1
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum BuildIdTaskReachability: ProtobufEnum {
+        case unspecified
+        case reachable
+        case closedWorkflowsOnly
+        case unreachable
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .reachable
+            case 2: self = .closedWorkflowsOnly
+            case 3: self = .unreachable
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .reachable: 1
+            case .closedWorkflowsOnly: 2
+            case .unreachable: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum RateLimitSource: ProtobufEnum {
+        case unspecified
+        case api
+        case worker
+        case system
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .api
+            case 2: self = .worker
+            case 3: self = .system
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .api: 1
+            case .worker: 2
+            case .system: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ResourceExhaustedCause: ProtobufEnum {
+        case unspecified
+        case rpsLimit
+        case concurrentLimit
+        case systemOverloaded
+        case persistenceLimit
+        case busyWorkflow
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .rpsLimit
+            case 2: self = .concurrentLimit
+            case 3: self = .systemOverloaded
+            case 4: self = .persistenceLimit
+            case 5: self = .busyWorkflow
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .rpsLimit: 1
+            case .concurrentLimit: 2
+            case .systemOverloaded: 3
+            case .persistenceLimit: 4
+            case .busyWorkflow: 5
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ResourceExhaustedScope: ProtobufEnum {
+        case unspecified
+        case namespace
+        case system
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .namespace
+            case 2: self = .system
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .namespace: 1
+            case .system: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

@@ -179,3 +179,40 @@ extension Temporal.MultiOperationExecutionFailure.OperationStatus: ProtobufMappe
         raw.pointee.details = writer.list(self.details) { element in writer.present(element) }
     }
 }
+
+extension Temporal {
+    public struct ResourceExhaustedFailure: ComparedByEncoding {
+        public var cause: Temporal.ResourceExhaustedCause
+        public var scope: Temporal.ResourceExhaustedScope
+
+        public init(cause: Temporal.ResourceExhaustedCause = .unspecified, scope: Temporal.ResourceExhaustedScope = .unspecified) {
+            self.cause = cause
+            self.scope = scope
+        }
+    }
+}
+
+extension Temporal.ResourceExhaustedFailure: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Errordetails__V1__ResourceExhaustedFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__errordetails__v1__resource_exhausted_failure__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.errordetails.v1.ResourceExhaustedFailure" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__errordetails__v1__resource_exhausted_failure__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            cause: Temporal.ResourceExhaustedCause(rawValue: Int32(truncatingIfNeeded: raw.pointee.cause.rawValue)),
+            scope: Temporal.ResourceExhaustedScope(rawValue: Int32(truncatingIfNeeded: raw.pointee.scope.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
+        raw.pointee.scope = .init(rawValue: .init(truncatingIfNeeded: self.scope.rawValue))
+    }
+}

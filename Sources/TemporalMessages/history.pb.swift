@@ -12,15 +12,19 @@ extension Temporal {
         public var eventTime: Temporal.Timestamp?
         public var eventType: Temporal.EventType
         public var taskID: Int64
+        public var workerMayIgnore: Bool
         public var userMetadata: [UInt8]
+        public var links: [[UInt8]]
         public var attributes: Attributes?
 
-        public init(eventID: Int64 = 0, eventTime: Temporal.Timestamp? = nil, eventType: Temporal.EventType = .unspecified, taskID: Int64 = 0, userMetadata: [UInt8] = [], attributes: Attributes? = nil) {
+        public init(eventID: Int64 = 0, eventTime: Temporal.Timestamp? = nil, eventType: Temporal.EventType = .unspecified, taskID: Int64 = 0, workerMayIgnore: Bool = false, userMetadata: [UInt8] = [], links: [[UInt8]] = [], attributes: Attributes? = nil) {
             self.eventID = eventID
             self.eventTime = eventTime
             self.eventType = eventType
             self.taskID = taskID
+            self.workerMayIgnore = workerMayIgnore
             self.userMetadata = userMetadata
+            self.links = links
             self.attributes = attributes
         }
     }
@@ -72,6 +76,7 @@ extension Temporal.HistoryEvent {
         case workflowExecutionUpdateAcceptedEventAttributes(Temporal.WorkflowExecutionUpdateAcceptedEventAttributes)
         case workflowExecutionUpdateCompletedEventAttributes(Temporal.WorkflowExecutionUpdateCompletedEventAttributes)
         case workflowExecutionUpdateAdmittedEventAttributes(Temporal.WorkflowExecutionUpdateAdmittedEventAttributes)
+        case workflowExecutionOptionsUpdatedEventAttributes(Temporal.WorkflowExecutionOptionsUpdatedEventAttributes)
     }
 }
 
@@ -94,7 +99,9 @@ extension Temporal.HistoryEvent: ProtobufMessage {
             eventTime: try FieldReader.message(raw.pointee.event_time),
             eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)),
             taskID: raw.pointee.task_id,
+            workerMayIgnore: raw.pointee.worker_may_ignore != 0,
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             attributes: try Attributes.load(raw))
     }
 
@@ -103,7 +110,10 @@ extension Temporal.HistoryEvent: ProtobufMessage {
         raw.pointee.event_time = writer.message(self.eventTime)
         raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
         raw.pointee.task_id = self.taskID
+        raw.pointee.worker_may_ignore = self.workerMayIgnore ? 1 : 0
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
         self.attributes?.store(in: raw, writer)
     }
 }
@@ -155,6 +165,7 @@ extension Temporal.HistoryEvent.Attributes {
         case 46: .workflowExecutionUpdateAcceptedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_accepted_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_accepted_event_attributes"))
         case 48: .workflowExecutionUpdateCompletedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_completed_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_completed_event_attributes"))
         case 52: .workflowExecutionUpdateAdmittedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_admitted_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_admitted_event_attributes"))
+        case 60: .workflowExecutionOptionsUpdatedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_options_updated_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_options_updated_event_attributes"))
         default: nil
         }
     }
@@ -293,6 +304,9 @@ extension Temporal.HistoryEvent.Attributes {
         case .workflowExecutionUpdateAdmittedEventAttributes(let value):
             raw.pointee.attributes_case.rawValue = 52
             raw.pointee.workflow_execution_update_admitted_event_attributes = writer.present(value)
+        case .workflowExecutionOptionsUpdatedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 60
+            raw.pointee.workflow_execution_options_updated_event_attributes = writer.present(value)
         }
     }
 }
@@ -2504,6 +2518,39 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
         raw.pointee.namespace_ = writer.text(self.namespace)
         raw.pointee.workflow_execution = writer.message(self.workflowExecution)
         raw.pointee.namespace_id = writer.text(self.namespaceID)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionOptionsUpdatedEventAttributes: ComparedByEncoding {
+        public var attachedRequestID: String
+
+        public init(attachedRequestID: String = "") {
+            self.attachedRequestID = attachedRequestID
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__workflow_execution_options_updated_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            attachedRequestID: try FieldReader.text(raw.pointee.attached_request_id, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.attached_request_id = writer.text(self.attachedRequestID)
     }
 }
 

@@ -51,10 +51,10 @@ extension Temporal {
     public struct WorkflowQueryResult: ComparedByEncoding {
         public var resultType: Temporal.QueryResultType
         public var answer: [UInt8]
-        public var errorMessage: String
+        public var errorMessage: [UInt8]
         public var failure: [UInt8]
 
-        public init(resultType: Temporal.QueryResultType = .unspecified, answer: [UInt8] = [], errorMessage: String = "", failure: [UInt8] = []) {
+        public init(resultType: Temporal.QueryResultType = .unspecified, answer: [UInt8] = [], errorMessage: [UInt8] = [], failure: [UInt8] = []) {
             self.resultType = resultType
             self.answer = answer
             self.errorMessage = errorMessage
@@ -80,14 +80,14 @@ extension Temporal.WorkflowQueryResult: ProtobufMessage {
         self.init(
             resultType: Temporal.QueryResultType(rawValue: Int32(truncatingIfNeeded: raw.pointee.result_type.rawValue)),
             answer: FieldReader.bytes(raw.pointee.answer),
-            errorMessage: try FieldReader.text(raw.pointee.error_message, "temporal.api.query.v1.WorkflowQueryResult.error_message"),
+            errorMessage: FieldReader.bytes(raw.pointee.error_message),
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.result_type = .init(rawValue: .init(truncatingIfNeeded: self.resultType.rawValue))
         raw.pointee.answer = writer.bytes(self.answer)
-        raw.pointee.error_message = writer.text(self.errorMessage)
+        raw.pointee.error_message = writer.bytes(self.errorMessage)
         raw.pointee.failure = writer.bytes(self.failure)
     }
 }

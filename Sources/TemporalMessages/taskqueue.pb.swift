@@ -202,3 +202,268 @@ extension Temporal.TaskQueueStats: ProtobufMessage {
         raw.pointee.tasks_dispatch_rate = self.tasksDispatchRate
     }
 }
+
+extension Temporal {
+    public struct TaskQueueVersionSelection: ComparedByEncoding {
+        public var buildIDs: [String]
+        public var unversioned: Bool
+        public var allActive: Bool
+
+        public init(buildIDs: [String] = [], unversioned: Bool = false, allActive: Bool = false) {
+            self.buildIDs = buildIDs
+            self.unversioned = unversioned
+            self.allActive = allActive
+        }
+    }
+}
+
+extension Temporal.TaskQueueVersionSelection: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_version_selection__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueVersionSelection" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_version_selection__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            buildIDs: try FieldReader.list(raw.pointee.n_build_ids, raw.pointee.build_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.taskqueue.v1.TaskQueueVersionSelection.build_ids") },
+            unversioned: raw.pointee.unversioned != 0,
+            allActive: raw.pointee.all_active != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_build_ids = self.buildIDs.count
+        raw.pointee.build_ids = writer.list(self.buildIDs) { element in writer.textEvenIfEmpty(element) }
+        raw.pointee.unversioned = self.unversioned ? 1 : 0
+        raw.pointee.all_active = self.allActive ? 1 : 0
+    }
+}
+
+extension Temporal {
+    public struct TaskQueueVersionInfo: ComparedByEncoding {
+        public var typesInfo: [Int32: Temporal.TaskQueueTypeInfo]
+        public var taskReachability: Temporal.BuildIdTaskReachability
+
+        public init(typesInfo: [Int32: Temporal.TaskQueueTypeInfo] = [:], taskReachability: Temporal.BuildIdTaskReachability = .unspecified) {
+            self.typesInfo = typesInfo
+            self.taskReachability = taskReachability
+        }
+    }
+}
+
+extension Temporal.TaskQueueVersionInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_version_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueVersionInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_version_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            typesInfo: try FieldReader.map(raw.pointee.n_types_info, raw.pointee.types_info) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) },
+            taskReachability: Temporal.BuildIdTaskReachability(rawValue: Int32(truncatingIfNeeded: raw.pointee.task_reachability.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_types_info = self.typesInfo.count
+        raw.pointee.types_info = writer.map(self.typesInfo, <) { (entry, key, value) in temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
+        raw.pointee.task_reachability = .init(rawValue: .init(truncatingIfNeeded: self.taskReachability.rawValue))
+    }
+}
+
+extension Temporal {
+    public struct TaskQueueTypeInfo: ComparedByEncoding {
+        public var pollers: [Temporal.PollerInfo]
+        public var stats: Temporal.TaskQueueStats?
+
+        public init(pollers: [Temporal.PollerInfo] = [], stats: Temporal.TaskQueueStats? = nil) {
+            self.pollers = pollers
+            self.stats = stats
+        }
+    }
+}
+
+extension Temporal.TaskQueueTypeInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_type_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueTypeInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_type_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            pollers: try FieldReader.list(raw.pointee.n_pollers, raw.pointee.pollers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.taskqueue.v1.TaskQueueTypeInfo.pollers") },
+            stats: try FieldReader.message(raw.pointee.stats))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_pollers = self.pollers.count
+        raw.pointee.pollers = writer.list(self.pollers) { element in writer.present(element) }
+        raw.pointee.stats = writer.message(self.stats)
+    }
+}
+
+extension Temporal {
+    public struct TaskQueueStatus: ComparedByEncoding {
+        public var backlogCountHint: Int64
+        public var readLevel: Int64
+        public var ackLevel: Int64
+        public var ratePerSecond: Double
+        public var taskIDBlock: Temporal.TaskIdBlock?
+
+        public init(backlogCountHint: Int64 = 0, readLevel: Int64 = 0, ackLevel: Int64 = 0, ratePerSecond: Double = 0, taskIDBlock: Temporal.TaskIdBlock? = nil) {
+            self.backlogCountHint = backlogCountHint
+            self.readLevel = readLevel
+            self.ackLevel = ackLevel
+            self.ratePerSecond = ratePerSecond
+            self.taskIDBlock = taskIDBlock
+        }
+    }
+}
+
+extension Temporal.TaskQueueStatus: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueStatus
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_status__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueStatus" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_status__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            backlogCountHint: raw.pointee.backlog_count_hint,
+            readLevel: raw.pointee.read_level,
+            ackLevel: raw.pointee.ack_level,
+            ratePerSecond: raw.pointee.rate_per_second,
+            taskIDBlock: try FieldReader.message(raw.pointee.task_id_block))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.backlog_count_hint = self.backlogCountHint
+        raw.pointee.read_level = self.readLevel
+        raw.pointee.ack_level = self.ackLevel
+        raw.pointee.rate_per_second = self.ratePerSecond
+        raw.pointee.task_id_block = writer.message(self.taskIDBlock)
+    }
+}
+
+extension Temporal {
+    public struct TaskIdBlock: ComparedByEncoding {
+        public var startID: Int64
+        public var endID: Int64
+
+        public init(startID: Int64 = 0, endID: Int64 = 0) {
+            self.startID = startID
+            self.endID = endID
+        }
+    }
+}
+
+extension Temporal.TaskIdBlock: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskIdBlock
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_id_block__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskIdBlock" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_id_block__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            startID: raw.pointee.start_id,
+            endID: raw.pointee.end_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.start_id = self.startID
+        raw.pointee.end_id = self.endID
+    }
+}
+
+extension Temporal {
+    public struct TaskQueueVersioningInfo: ComparedByEncoding {
+        public var currentVersion: String
+
+        public init(currentVersion: String = "") {
+            self.currentVersion = currentVersion
+        }
+    }
+}
+
+extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_versioning_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueVersioningInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_versioning_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            currentVersion: try FieldReader.text(raw.pointee.current_version, "temporal.api.taskqueue.v1.TaskQueueVersioningInfo.current_version"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.current_version = writer.text(self.currentVersion)
+    }
+}
+
+extension Temporal {
+    public struct TaskQueueConfig: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.TaskQueueConfig: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueueConfig
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_config__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueueConfig" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_config__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}

@@ -48,11 +48,13 @@ extension Temporal {
         public var meta: Temporal.Meta?
         public var input: [UInt8]
         public var requestID: String
+        public var links: [[UInt8]]
 
-        public init(meta: Temporal.Meta? = nil, input: [UInt8] = [], requestID: String = "") {
+        public init(meta: Temporal.Meta? = nil, input: [UInt8] = [], requestID: String = "", links: [[UInt8]] = []) {
             self.meta = meta
             self.input = input
             self.requestID = requestID
+            self.links = links
         }
     }
 }
@@ -74,13 +76,16 @@ extension Temporal.Request: ProtobufMessage {
         self.init(
             meta: try FieldReader.message(raw.pointee.meta),
             input: FieldReader.bytes(raw.pointee.input),
-            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.update.v1.Request.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.update.v1.Request.request_id"),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.meta = writer.message(self.meta)
         raw.pointee.input = writer.bytes(self.input)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
     }
 }
 

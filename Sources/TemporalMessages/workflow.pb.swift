@@ -26,8 +26,9 @@ extension Temporal {
         public var rootExecution: Temporal.WorkflowExecution?
         public var firstRunID: String
         public var priority: [UInt8]
+        public var autoResetPoints: Temporal.ResetPoints?
 
-        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = []) {
+        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil) {
             self.execution = execution
             self.type = type
             self.startTime = startTime
@@ -46,6 +47,7 @@ extension Temporal {
             self.rootExecution = rootExecution
             self.firstRunID = firstRunID
             self.priority = priority
+            self.autoResetPoints = autoResetPoints
         }
     }
 }
@@ -82,7 +84,8 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             executionDuration: try FieldReader.message(raw.pointee.execution_duration),
             rootExecution: try FieldReader.message(raw.pointee.root_execution),
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "temporal.api.workflow.v1.WorkflowExecutionInfo.first_run_id"),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            autoResetPoints: try FieldReader.message(raw.pointee.auto_reset_points))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -106,6 +109,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
         raw.pointee.root_execution = writer.message(self.rootExecution)
         raw.pointee.first_run_id = writer.text(self.firstRunID)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.auto_reset_points = writer.message(self.autoResetPoints)
     }
 }
 
@@ -115,12 +119,16 @@ extension Temporal {
         public var runExpirationTime: Temporal.Timestamp?
         public var cancelRequested: Bool
         public var originalStartTime: Temporal.Timestamp?
+        public var resetRunID: String
+        public var requestIDInfos: [String: Temporal.RequestIdInfo]
 
-        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil) {
+        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:]) {
             self.executionExpirationTime = executionExpirationTime
             self.runExpirationTime = runExpirationTime
             self.cancelRequested = cancelRequested
             self.originalStartTime = originalStartTime
+            self.resetRunID = resetRunID
+            self.requestIDInfos = requestIDInfos
         }
     }
 }
@@ -143,7 +151,9 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
             executionExpirationTime: try FieldReader.message(raw.pointee.execution_expiration_time),
             runExpirationTime: try FieldReader.message(raw.pointee.run_expiration_time),
             cancelRequested: raw.pointee.cancel_requested != 0,
-            originalStartTime: try FieldReader.message(raw.pointee.original_start_time))
+            originalStartTime: try FieldReader.message(raw.pointee.original_start_time),
+            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.reset_run_id"),
+            requestIDInfos: try FieldReader.map(raw.pointee.n_request_id_infos, raw.pointee.request_id_infos) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.request_id_infos"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -151,6 +161,9 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
         raw.pointee.run_expiration_time = writer.message(self.runExpirationTime)
         raw.pointee.cancel_requested = self.cancelRequested ? 1 : 0
         raw.pointee.original_start_time = writer.message(self.originalStartTime)
+        raw.pointee.reset_run_id = writer.text(self.resetRunID)
+        raw.pointee.n_request_id_infos = self.requestIDInfos.count
+        raw.pointee.request_id_infos = writer.map(self.requestIDInfos, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
     }
 }
 
@@ -482,5 +495,170 @@ extension Temporal.PendingActivityInfo.PauseInfo.Manual: ProtobufMapped {
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct OnConflictOptions: ComparedByEncoding {
+        public var attachRequestID: Bool
+        public var attachLinks: Bool
+
+        public init(attachRequestID: Bool = false, attachLinks: Bool = false) {
+            self.attachRequestID = attachRequestID
+            self.attachLinks = attachLinks
+        }
+    }
+}
+
+extension Temporal.OnConflictOptions: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__OnConflictOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__on_conflict_options__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.OnConflictOptions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__on_conflict_options__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            attachRequestID: raw.pointee.attach_request_id != 0,
+            attachLinks: raw.pointee.attach_links != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.attach_request_id = self.attachRequestID ? 1 : 0
+        raw.pointee.attach_links = self.attachLinks ? 1 : 0
+    }
+}
+
+extension Temporal {
+    public struct RequestIdInfo: ComparedByEncoding {
+        public var eventType: Temporal.EventType
+        public var eventID: Int64
+        public var buffered: Bool
+
+        public init(eventType: Temporal.EventType = .unspecified, eventID: Int64 = 0, buffered: Bool = false) {
+            self.eventType = eventType
+            self.eventID = eventID
+            self.buffered = buffered
+        }
+    }
+}
+
+extension Temporal.RequestIdInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__RequestIdInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__request_id_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.RequestIdInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__request_id_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)),
+            eventID: raw.pointee.event_id,
+            buffered: raw.pointee.buffered != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
+        raw.pointee.event_id = self.eventID
+        raw.pointee.buffered = self.buffered ? 1 : 0
+    }
+}
+
+extension Temporal {
+    public struct ResetPoints: ComparedByEncoding {
+        public var points: [Temporal.ResetPointInfo]
+
+        public init(points: [Temporal.ResetPointInfo] = []) {
+            self.points = points
+        }
+    }
+}
+
+extension Temporal.ResetPoints: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__ResetPoints
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__reset_points__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.ResetPoints" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__reset_points__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            points: try FieldReader.list(raw.pointee.n_points, raw.pointee.points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflow.v1.ResetPoints.points") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_points = self.points.count
+        raw.pointee.points = writer.list(self.points) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct ResetPointInfo: ComparedByEncoding {
+        public var binaryChecksum: String
+        public var runID: String
+        public var firstWorkflowTaskCompletedID: Int64
+        public var createTime: Temporal.Timestamp?
+        public var resettable: Bool
+        public var buildID: String
+
+        public init(binaryChecksum: String = "", runID: String = "", firstWorkflowTaskCompletedID: Int64 = 0, createTime: Temporal.Timestamp? = nil, resettable: Bool = false, buildID: String = "") {
+            self.binaryChecksum = binaryChecksum
+            self.runID = runID
+            self.firstWorkflowTaskCompletedID = firstWorkflowTaskCompletedID
+            self.createTime = createTime
+            self.resettable = resettable
+            self.buildID = buildID
+        }
+    }
+}
+
+extension Temporal.ResetPointInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__ResetPointInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__reset_point_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.ResetPointInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__reset_point_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.workflow.v1.ResetPointInfo.binary_checksum"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflow.v1.ResetPointInfo.run_id"),
+            firstWorkflowTaskCompletedID: raw.pointee.first_workflow_task_completed_id,
+            createTime: try FieldReader.message(raw.pointee.create_time),
+            resettable: raw.pointee.resettable != 0,
+            buildID: try FieldReader.text(raw.pointee.build_id, "temporal.api.workflow.v1.ResetPointInfo.build_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.first_workflow_task_completed_id = self.firstWorkflowTaskCompletedID
+        raw.pointee.create_time = writer.message(self.createTime)
+        raw.pointee.resettable = self.resettable ? 1 : 0
+        raw.pointee.build_id = writer.text(self.buildID)
     }
 }

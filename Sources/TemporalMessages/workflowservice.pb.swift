@@ -401,8 +401,10 @@ extension Temporal {
         public var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
+        public var links: [[UInt8]]
+        public var onConflictOptions: Temporal.OnConflictOptions?
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -424,6 +426,8 @@ extension Temporal {
             self.workflowIDConflictPolicy = workflowIDConflictPolicy
             self.userMetadata = userMetadata
             self.priority = priority
+            self.links = links
+            self.onConflictOptions = onConflictOptions
         }
     }
 }
@@ -463,7 +467,9 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
             workflowStartDelay: try FieldReader.message(raw.pointee.workflow_start_delay),
             workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.workflow_id_conflict_policy.rawValue)),
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            onConflictOptions: try FieldReader.message(raw.pointee.on_conflict_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -488,6 +494,9 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.workflow_id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue))
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.on_conflict_options = writer.message(self.onConflictOptions)
     }
 }
 
@@ -498,13 +507,15 @@ extension Temporal {
         public var started: Bool
         public var status: Temporal.WorkflowExecutionStatus
         public var firstExecutionRunID: String
+        public var link: Temporal.Link?
 
-        public init(runID: String = "", eagerWorkflowTask: Temporal.PollWorkflowTaskQueueResponse? = nil, started: Bool = false, status: Temporal.WorkflowExecutionStatus = .unspecified, firstExecutionRunID: String = "") {
+        public init(runID: String = "", eagerWorkflowTask: Temporal.PollWorkflowTaskQueueResponse? = nil, started: Bool = false, status: Temporal.WorkflowExecutionStatus = .unspecified, firstExecutionRunID: String = "", link: Temporal.Link? = nil) {
             self.runID = runID
             self.eagerWorkflowTask = eagerWorkflowTask
             self.started = started
             self.status = status
             self.firstExecutionRunID = firstExecutionRunID
+            self.link = link
         }
     }
 }
@@ -528,7 +539,8 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
             eagerWorkflowTask: try FieldReader.message(raw.pointee.eager_workflow_task),
             started: raw.pointee.started != 0,
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
-            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.StartWorkflowExecutionResponse.first_execution_run_id"))
+            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.StartWorkflowExecutionResponse.first_execution_run_id"),
+            link: try FieldReader.message(raw.pointee.link))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -537,6 +549,7 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
         raw.pointee.started = self.started ? 1 : 0
         raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
         raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
+        raw.pointee.link = writer.message(self.link)
     }
 }
 
@@ -564,8 +577,9 @@ extension Temporal {
         public var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
+        public var links: [[UInt8]]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, signalName: String = "", signalInput: [UInt8] = [], retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, signalName: String = "", signalInput: [UInt8] = [], retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -588,6 +602,7 @@ extension Temporal {
             self.workflowIDConflictPolicy = workflowIDConflictPolicy
             self.userMetadata = userMetadata
             self.priority = priority
+            self.links = links
         }
     }
 }
@@ -628,7 +643,8 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
             workflowStartDelay: try FieldReader.message(raw.pointee.workflow_start_delay),
             workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.workflow_id_conflict_policy.rawValue)),
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -654,6 +670,8 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.workflow_id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue))
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
     }
 }
 
@@ -662,11 +680,13 @@ extension Temporal {
         public var runID: String
         public var started: Bool
         public var firstExecutionRunID: String
+        public var signalLink: Temporal.Link?
 
-        public init(runID: String = "", started: Bool = false, firstExecutionRunID: String = "") {
+        public init(runID: String = "", started: Bool = false, firstExecutionRunID: String = "", signalLink: Temporal.Link? = nil) {
             self.runID = runID
             self.started = started
             self.firstExecutionRunID = firstExecutionRunID
+            self.signalLink = signalLink
         }
     }
 }
@@ -688,13 +708,15 @@ extension Temporal.SignalWithStartWorkflowExecutionResponse: ProtobufMessage {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.SignalWithStartWorkflowExecutionResponse.run_id"),
             started: raw.pointee.started != 0,
-            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.SignalWithStartWorkflowExecutionResponse.first_execution_run_id"))
+            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.SignalWithStartWorkflowExecutionResponse.first_execution_run_id"),
+            signalLink: try FieldReader.message(raw.pointee.signal_link))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.started = self.started ? 1 : 0
         raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
+        raw.pointee.signal_link = writer.message(self.signalLink)
     }
 }
 
@@ -878,11 +900,13 @@ extension Temporal {
         public var namespace: String
         public var taskQueue: Temporal.TaskQueue?
         public var identity: String
+        public var workerInstanceKey: String
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "") {
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "") {
             self.namespace = namespace
             self.taskQueue = taskQueue
             self.identity = identity
+            self.workerInstanceKey = workerInstanceKey
         }
     }
 }
@@ -904,13 +928,15 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.namespace"),
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
-            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.identity"))
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.identity"),
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.worker_instance_key"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.namespace_ = writer.text(self.namespace)
         raw.pointee.task_queue = writer.message(self.taskQueue)
         raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
     }
 }
 
@@ -1021,8 +1047,9 @@ extension Temporal {
         public var messages: [Temporal.Message]
         public var sdkMetadata: [UInt8]
         public var meteringMetadata: [UInt8]
+        public var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
 
-        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = []) {
+        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil) {
             self.taskToken = taskToken
             self.commands = commands
             self.identity = identity
@@ -1036,6 +1063,7 @@ extension Temporal {
             self.messages = messages
             self.sdkMetadata = sdkMetadata
             self.meteringMetadata = meteringMetadata
+            self.capabilities = capabilities
         }
     }
 }
@@ -1067,7 +1095,8 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
             workerVersionStamp: try FieldReader.message(raw.pointee.worker_version_stamp),
             messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.RespondWorkflowTaskCompletedRequest.messages") },
             sdkMetadata: FieldReader.bytes(raw.pointee.sdk_metadata),
-            meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata))
+            meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata),
+            capabilities: try FieldReader.message(raw.pointee.capabilities))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1087,6 +1116,31 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
         raw.pointee.messages = writer.list(self.messages) { element in writer.present(element) }
         raw.pointee.sdk_metadata = writer.bytes(self.sdkMetadata)
         raw.pointee.metering_metadata = writer.bytes(self.meteringMetadata)
+        raw.pointee.capabilities = writer.message(self.capabilities)
+    }
+}
+
+extension Temporal.RespondWorkflowTaskCompletedRequest {
+    public struct Capabilities: Equatable, Sendable {
+        public var discardSpeculativeWorkflowTaskWithEvents: Bool
+
+        public init(discardSpeculativeWorkflowTaskWithEvents: Bool = false) {
+            self.discardSpeculativeWorkflowTaskWithEvents = discardSpeculativeWorkflowTaskWithEvents
+        }
+    }
+}
+
+extension Temporal.RespondWorkflowTaskCompletedRequest.Capabilities: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            discardSpeculativeWorkflowTaskWithEvents: raw.pointee.discard_speculative_workflow_task_with_events != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.discard_speculative_workflow_task_with_events = self.discardSpeculativeWorkflowTaskWithEvents ? 1 : 0
     }
 }
 
@@ -1215,12 +1269,14 @@ extension Temporal {
         public var taskQueue: Temporal.TaskQueue?
         public var identity: String
         public var taskQueueMetadata: Temporal.TaskQueueMetadata?
+        public var workerInstanceKey: String
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", taskQueueMetadata: Temporal.TaskQueueMetadata? = nil) {
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", taskQueueMetadata: Temporal.TaskQueueMetadata? = nil, workerInstanceKey: String = "") {
             self.namespace = namespace
             self.taskQueue = taskQueue
             self.identity = identity
             self.taskQueueMetadata = taskQueueMetadata
+            self.workerInstanceKey = workerInstanceKey
         }
     }
 }
@@ -1243,7 +1299,8 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.namespace"),
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.identity"),
-            taskQueueMetadata: try FieldReader.message(raw.pointee.task_queue_metadata))
+            taskQueueMetadata: try FieldReader.message(raw.pointee.task_queue_metadata),
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.worker_instance_key"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1251,6 +1308,7 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
         raw.pointee.task_queue = writer.message(self.taskQueue)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.task_queue_metadata = writer.message(self.taskQueueMetadata)
+        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
     }
 }
 
@@ -2013,14 +2071,16 @@ extension Temporal {
         public var requestID: String
         public var firstExecutionRunID: String
         public var reason: String
+        public var links: [[UInt8]]
 
-        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, identity: String = "", requestID: String = "", firstExecutionRunID: String = "", reason: String = "") {
+        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, identity: String = "", requestID: String = "", firstExecutionRunID: String = "", reason: String = "", links: [[UInt8]] = []) {
             self.namespace = namespace
             self.workflowExecution = workflowExecution
             self.identity = identity
             self.requestID = requestID
             self.firstExecutionRunID = firstExecutionRunID
             self.reason = reason
+            self.links = links
         }
     }
 }
@@ -2045,7 +2105,8 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RequestCancelWorkflowExecutionRequest.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.RequestCancelWorkflowExecutionRequest.request_id"),
             firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.RequestCancelWorkflowExecutionRequest.first_execution_run_id"),
-            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelWorkflowExecutionRequest.reason"))
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelWorkflowExecutionRequest.reason"),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2055,6 +2116,8 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
         raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
     }
 }
 
@@ -2095,8 +2158,9 @@ extension Temporal {
         public var identity: String
         public var requestID: String
         public var header: [UInt8]
+        public var links: [[UInt8]]
 
-        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, signalName: String = "", input: [UInt8] = [], identity: String = "", requestID: String = "", header: [UInt8] = []) {
+        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, signalName: String = "", input: [UInt8] = [], identity: String = "", requestID: String = "", header: [UInt8] = [], links: [[UInt8]] = []) {
             self.namespace = namespace
             self.workflowExecution = workflowExecution
             self.signalName = signalName
@@ -2104,6 +2168,7 @@ extension Temporal {
             self.identity = identity
             self.requestID = requestID
             self.header = header
+            self.links = links
         }
     }
 }
@@ -2129,7 +2194,8 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
             input: FieldReader.bytes(raw.pointee.input),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.SignalWorkflowExecutionRequest.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.SignalWorkflowExecutionRequest.request_id"),
-            header: FieldReader.bytes(raw.pointee.header))
+            header: FieldReader.bytes(raw.pointee.header),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2140,12 +2206,17 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.header = writer.bytes(self.header)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
     }
 }
 
 extension Temporal {
     public struct SignalWorkflowExecutionResponse: ComparedByEncoding {
-        public init() {
+        public var link: Temporal.Link?
+
+        public init(link: Temporal.Link? = nil) {
+            self.link = link
         }
     }
 }
@@ -2164,10 +2235,12 @@ extension Temporal.SignalWorkflowExecutionResponse: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode(self) }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            link: try FieldReader.message(raw.pointee.link))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.link = writer.message(self.link)
     }
 }
 
@@ -2179,14 +2252,16 @@ extension Temporal {
         public var details: [UInt8]
         public var identity: String
         public var firstExecutionRunID: String
+        public var links: [[UInt8]]
 
-        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, reason: String = "", details: [UInt8] = [], identity: String = "", firstExecutionRunID: String = "") {
+        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, reason: String = "", details: [UInt8] = [], identity: String = "", firstExecutionRunID: String = "", links: [[UInt8]] = []) {
             self.namespace = namespace
             self.workflowExecution = workflowExecution
             self.reason = reason
             self.details = details
             self.identity = identity
             self.firstExecutionRunID = firstExecutionRunID
+            self.links = links
         }
     }
 }
@@ -2211,7 +2286,8 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.TerminateWorkflowExecutionRequest.reason"),
             details: FieldReader.bytes(raw.pointee.details),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.TerminateWorkflowExecutionRequest.identity"),
-            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.TerminateWorkflowExecutionRequest.first_execution_run_id"))
+            firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.workflowservice.v1.TerminateWorkflowExecutionRequest.first_execution_run_id"),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2221,6 +2297,8 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.details = writer.bytes(self.details)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
     }
 }
 
@@ -2444,11 +2522,11 @@ extension Temporal {
         public var taskToken: [UInt8]
         public var completedType: Temporal.QueryResultType
         public var queryResult: [UInt8]
-        public var errorMessage: String
+        public var errorMessage: [UInt8]
         public var namespace: String
         public var failure: [UInt8]
 
-        public init(taskToken: [UInt8] = [], completedType: Temporal.QueryResultType = .unspecified, queryResult: [UInt8] = [], errorMessage: String = "", namespace: String = "", failure: [UInt8] = []) {
+        public init(taskToken: [UInt8] = [], completedType: Temporal.QueryResultType = .unspecified, queryResult: [UInt8] = [], errorMessage: [UInt8] = [], namespace: String = "", failure: [UInt8] = []) {
             self.taskToken = taskToken
             self.completedType = completedType
             self.queryResult = queryResult
@@ -2477,7 +2555,7 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
             taskToken: FieldReader.bytes(raw.pointee.task_token),
             completedType: Temporal.QueryResultType(rawValue: Int32(truncatingIfNeeded: raw.pointee.completed_type.rawValue)),
             queryResult: FieldReader.bytes(raw.pointee.query_result),
-            errorMessage: try FieldReader.text(raw.pointee.error_message, "temporal.api.workflowservice.v1.RespondQueryTaskCompletedRequest.error_message"),
+            errorMessage: FieldReader.bytes(raw.pointee.error_message),
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondQueryTaskCompletedRequest.namespace"),
             failure: FieldReader.bytes(raw.pointee.failure))
     }
@@ -2486,7 +2564,7 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
         raw.pointee.task_token = writer.bytes(self.taskToken)
         raw.pointee.completed_type = .init(rawValue: .init(truncatingIfNeeded: self.completedType.rawValue))
         raw.pointee.query_result = writer.bytes(self.queryResult)
-        raw.pointee.error_message = writer.text(self.errorMessage)
+        raw.pointee.error_message = writer.bytes(self.errorMessage)
         raw.pointee.namespace_ = writer.text(self.namespace)
         raw.pointee.failure = writer.bytes(self.failure)
     }
@@ -2592,13 +2670,19 @@ extension Temporal {
         public var identity: String
         public var reason: String
         public var workerHeartbeat: [UInt8]
+        public var workerInstanceKey: String
+        public var taskQueue: String
+        public var taskQueueTypes: [Temporal.TaskQueueType]
 
-        public init(namespace: String = "", stickyTaskQueue: String = "", identity: String = "", reason: String = "", workerHeartbeat: [UInt8] = []) {
+        public init(namespace: String = "", stickyTaskQueue: String = "", identity: String = "", reason: String = "", workerHeartbeat: [UInt8] = [], workerInstanceKey: String = "", taskQueue: String = "", taskQueueTypes: [Temporal.TaskQueueType] = []) {
             self.namespace = namespace
             self.stickyTaskQueue = stickyTaskQueue
             self.identity = identity
             self.reason = reason
             self.workerHeartbeat = workerHeartbeat
+            self.workerInstanceKey = workerInstanceKey
+            self.taskQueue = taskQueue
+            self.taskQueueTypes = taskQueueTypes
         }
     }
 }
@@ -2622,7 +2706,10 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
             stickyTaskQueue: try FieldReader.text(raw.pointee.sticky_task_queue, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.sticky_task_queue"),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.identity"),
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.reason"),
-            workerHeartbeat: FieldReader.bytes(raw.pointee.worker_heartbeat))
+            workerHeartbeat: FieldReader.bytes(raw.pointee.worker_heartbeat),
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.worker_instance_key"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.workflowservice.v1.ShutdownWorkerRequest.task_queue"),
+            taskQueueTypes: try FieldReader.list(raw.pointee.n_task_queue_types, raw.pointee.task_queue_types) { (element) throws(DecodingFailure) in Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2631,6 +2718,10 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.reason = writer.text(self.reason)
         raw.pointee.worker_heartbeat = writer.bytes(self.workerHeartbeat)
+        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.n_task_queue_types = self.taskQueueTypes.count
+        raw.pointee.task_queue_types = writer.list(self.taskQueueTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
     }
 }
 
@@ -2935,10 +3026,12 @@ extension Temporal {
     public struct QueryWorkflowResponse: ComparedByEncoding {
         public var queryResult: [UInt8]
         public var queryRejected: Temporal.QueryRejected?
+        public var link: Temporal.Link?
 
-        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil) {
+        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil, link: Temporal.Link? = nil) {
             self.queryResult = queryResult
             self.queryRejected = queryRejected
+            self.link = link
         }
     }
 }
@@ -2959,12 +3052,14 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             queryResult: FieldReader.bytes(raw.pointee.query_result),
-            queryRejected: try FieldReader.message(raw.pointee.query_rejected))
+            queryRejected: try FieldReader.message(raw.pointee.query_rejected),
+            link: try FieldReader.message(raw.pointee.link))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.query_result = writer.bytes(self.queryResult)
         raw.pointee.query_rejected = writer.message(self.queryRejected)
+        raw.pointee.link = writer.message(self.link)
     }
 }
 
@@ -3066,12 +3161,26 @@ extension Temporal {
         public var taskQueue: Temporal.TaskQueue?
         public var taskQueueType: Temporal.TaskQueueType
         public var reportStats: Bool
+        public var includeTaskQueueStatus: Bool
+        public var apiMode: Temporal.DescribeTaskQueueMode
+        public var versions: Temporal.TaskQueueVersionSelection?
+        public var taskQueueTypes: [Temporal.TaskQueueType]
+        public var reportPollers: Bool
+        public var reportTaskReachability: Bool
+        public var reportConfig: Bool
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, taskQueueType: Temporal.TaskQueueType = .unspecified, reportStats: Bool = false) {
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, taskQueueType: Temporal.TaskQueueType = .unspecified, reportStats: Bool = false, includeTaskQueueStatus: Bool = false, apiMode: Temporal.DescribeTaskQueueMode = .unspecified, versions: Temporal.TaskQueueVersionSelection? = nil, taskQueueTypes: [Temporal.TaskQueueType] = [], reportPollers: Bool = false, reportTaskReachability: Bool = false, reportConfig: Bool = false) {
             self.namespace = namespace
             self.taskQueue = taskQueue
             self.taskQueueType = taskQueueType
             self.reportStats = reportStats
+            self.includeTaskQueueStatus = includeTaskQueueStatus
+            self.apiMode = apiMode
+            self.versions = versions
+            self.taskQueueTypes = taskQueueTypes
+            self.reportPollers = reportPollers
+            self.reportTaskReachability = reportTaskReachability
+            self.reportConfig = reportConfig
         }
     }
 }
@@ -3094,7 +3203,14 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DescribeTaskQueueRequest.namespace"),
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
             taskQueueType: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.task_queue_type.rawValue)),
-            reportStats: raw.pointee.report_stats != 0)
+            reportStats: raw.pointee.report_stats != 0,
+            includeTaskQueueStatus: raw.pointee.include_task_queue_status != 0,
+            apiMode: Temporal.DescribeTaskQueueMode(rawValue: Int32(truncatingIfNeeded: raw.pointee.api_mode.rawValue)),
+            versions: try FieldReader.message(raw.pointee.versions),
+            taskQueueTypes: try FieldReader.list(raw.pointee.n_task_queue_types, raw.pointee.task_queue_types) { (element) throws(DecodingFailure) in Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) },
+            reportPollers: raw.pointee.report_pollers != 0,
+            reportTaskReachability: raw.pointee.report_task_reachability != 0,
+            reportConfig: raw.pointee.report_config != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -3102,6 +3218,14 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
         raw.pointee.task_queue = writer.message(self.taskQueue)
         raw.pointee.task_queue_type = .init(rawValue: .init(truncatingIfNeeded: self.taskQueueType.rawValue))
         raw.pointee.report_stats = self.reportStats ? 1 : 0
+        raw.pointee.include_task_queue_status = self.includeTaskQueueStatus ? 1 : 0
+        raw.pointee.api_mode = .init(rawValue: .init(truncatingIfNeeded: self.apiMode.rawValue))
+        raw.pointee.versions = writer.message(self.versions)
+        raw.pointee.n_task_queue_types = self.taskQueueTypes.count
+        raw.pointee.task_queue_types = writer.list(self.taskQueueTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
+        raw.pointee.report_pollers = self.reportPollers ? 1 : 0
+        raw.pointee.report_task_reachability = self.reportTaskReachability ? 1 : 0
+        raw.pointee.report_config = self.reportConfig ? 1 : 0
     }
 }
 
@@ -3109,10 +3233,22 @@ extension Temporal {
     public struct DescribeTaskQueueResponse: ComparedByEncoding {
         public var pollers: [Temporal.PollerInfo]
         public var stats: Temporal.TaskQueueStats?
+        public var taskQueueStatus: Temporal.TaskQueueStatus?
+        public var versionsInfo: [String: Temporal.TaskQueueVersionInfo]
+        public var versioningInfo: Temporal.TaskQueueVersioningInfo?
+        public var config: Temporal.TaskQueueConfig?
+        public var effectiveRateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit?
+        public var statsByPriorityKey: [Int32: Temporal.TaskQueueStats]
 
-        public init(pollers: [Temporal.PollerInfo] = [], stats: Temporal.TaskQueueStats? = nil) {
+        public init(pollers: [Temporal.PollerInfo] = [], stats: Temporal.TaskQueueStats? = nil, taskQueueStatus: Temporal.TaskQueueStatus? = nil, versionsInfo: [String: Temporal.TaskQueueVersionInfo] = [:], versioningInfo: Temporal.TaskQueueVersioningInfo? = nil, config: Temporal.TaskQueueConfig? = nil, effectiveRateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit? = nil, statsByPriorityKey: [Int32: Temporal.TaskQueueStats] = [:]) {
             self.pollers = pollers
             self.stats = stats
+            self.taskQueueStatus = taskQueueStatus
+            self.versionsInfo = versionsInfo
+            self.versioningInfo = versioningInfo
+            self.config = config
+            self.effectiveRateLimit = effectiveRateLimit
+            self.statsByPriorityKey = statsByPriorityKey
         }
     }
 }
@@ -3133,13 +3269,55 @@ extension Temporal.DescribeTaskQueueResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             pollers: try FieldReader.list(raw.pointee.n_pollers, raw.pointee.pollers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeTaskQueueResponse.pollers") },
-            stats: try FieldReader.message(raw.pointee.stats))
+            stats: try FieldReader.message(raw.pointee.stats),
+            taskQueueStatus: try FieldReader.message(raw.pointee.task_queue_status),
+            versionsInfo: try FieldReader.map(raw.pointee.n_versions_info, raw.pointee.versions_info) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.DescribeTaskQueueResponse.versions_info"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            versioningInfo: try FieldReader.message(raw.pointee.versioning_info),
+            config: try FieldReader.message(raw.pointee.config),
+            effectiveRateLimit: try FieldReader.message(raw.pointee.effective_rate_limit),
+            statsByPriorityKey: try FieldReader.map(raw.pointee.n_stats_by_priority_key, raw.pointee.stats_by_priority_key) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.n_pollers = self.pollers.count
         raw.pointee.pollers = writer.list(self.pollers) { element in writer.present(element) }
         raw.pointee.stats = writer.message(self.stats)
+        raw.pointee.task_queue_status = writer.message(self.taskQueueStatus)
+        raw.pointee.n_versions_info = self.versionsInfo.count
+        raw.pointee.versions_info = writer.map(self.versionsInfo, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.versioning_info = writer.message(self.versioningInfo)
+        raw.pointee.config = writer.message(self.config)
+        raw.pointee.effective_rate_limit = writer.message(self.effectiveRateLimit)
+        raw.pointee.n_stats_by_priority_key = self.statsByPriorityKey.count
+        raw.pointee.stats_by_priority_key = writer.map(self.statsByPriorityKey, <) { (entry, key, value) in temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
+    }
+}
+
+extension Temporal.DescribeTaskQueueResponse {
+    public struct EffectiveRateLimit: Equatable, Sendable {
+        public var requestsPerSecond: Float
+        public var rateLimitSource: Temporal.RateLimitSource
+
+        public init(requestsPerSecond: Float = 0, rateLimitSource: Temporal.RateLimitSource = .unspecified) {
+            self.requestsPerSecond = requestsPerSecond
+            self.rateLimitSource = rateLimitSource
+        }
+    }
+}
+
+extension Temporal.DescribeTaskQueueResponse.EffectiveRateLimit: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestsPerSecond: raw.pointee.requests_per_second,
+            rateLimitSource: Temporal.RateLimitSource(rawValue: Int32(truncatingIfNeeded: raw.pointee.rate_limit_source.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requests_per_second = self.requestsPerSecond
+        raw.pointee.rate_limit_source = .init(rawValue: .init(truncatingIfNeeded: self.rateLimitSource.rawValue))
     }
 }
 
@@ -3197,11 +3375,13 @@ extension Temporal {
         public var updateRef: Temporal.UpdateRef?
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
+        public var link: Temporal.Link?
 
-        public init(updateRef: Temporal.UpdateRef? = nil, outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified) {
+        public init(updateRef: Temporal.UpdateRef? = nil, outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, link: Temporal.Link? = nil) {
             self.updateRef = updateRef
             self.outcome = outcome
             self.stage = stage
+            self.link = link
         }
     }
 }
@@ -3223,13 +3403,15 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
         self.init(
             updateRef: try FieldReader.message(raw.pointee.update_ref),
             outcome: FieldReader.bytes(raw.pointee.outcome),
-            stage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)))
+            stage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)),
+            link: try FieldReader.message(raw.pointee.link))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.update_ref = writer.message(self.updateRef)
         raw.pointee.outcome = writer.bytes(self.outcome)
         raw.pointee.stage = .init(rawValue: .init(truncatingIfNeeded: self.stage.rawValue))
+        raw.pointee.link = writer.message(self.link)
     }
 }
 
@@ -4076,14 +4258,16 @@ extension Temporal {
         public var activity: Activity?
         public var resetAttempts: Bool
         public var resetHeartbeat: Bool
+        public var jitter: Temporal.Duration?
 
-        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activity: Activity? = nil, resetAttempts: Bool = false, resetHeartbeat: Bool = false) {
+        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activity: Activity? = nil, resetAttempts: Bool = false, resetHeartbeat: Bool = false, jitter: Temporal.Duration? = nil) {
             self.namespace = namespace
             self.execution = execution
             self.identity = identity
             self.activity = activity
             self.resetAttempts = resetAttempts
             self.resetHeartbeat = resetHeartbeat
+            self.jitter = jitter
         }
     }
 }
@@ -4116,7 +4300,8 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UnpauseActivityRequest.identity"),
             activity: try Activity.load(raw),
             resetAttempts: raw.pointee.reset_attempts != 0,
-            resetHeartbeat: raw.pointee.reset_heartbeat != 0)
+            resetHeartbeat: raw.pointee.reset_heartbeat != 0,
+            jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -4126,6 +4311,7 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
         self.activity?.store(in: raw, writer)
         raw.pointee.reset_attempts = self.resetAttempts ? 1 : 0
         raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
+        raw.pointee.jitter = writer.message(self.jitter)
     }
 }
 
@@ -4191,8 +4377,9 @@ extension Temporal {
         public var keepPaused: Bool
         public var restoreOriginalOptions: Bool
         public var activity: Activity?
+        public var jitter: Temporal.Duration?
 
-        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", resetHeartbeat: Bool = false, keepPaused: Bool = false, restoreOriginalOptions: Bool = false, activity: Activity? = nil) {
+        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", resetHeartbeat: Bool = false, keepPaused: Bool = false, restoreOriginalOptions: Bool = false, activity: Activity? = nil, jitter: Temporal.Duration? = nil) {
             self.namespace = namespace
             self.execution = execution
             self.identity = identity
@@ -4200,6 +4387,7 @@ extension Temporal {
             self.keepPaused = keepPaused
             self.restoreOriginalOptions = restoreOriginalOptions
             self.activity = activity
+            self.jitter = jitter
         }
     }
 }
@@ -4233,7 +4421,8 @@ extension Temporal.ResetActivityRequest: ProtobufMessage {
             resetHeartbeat: raw.pointee.reset_heartbeat != 0,
             keepPaused: raw.pointee.keep_paused != 0,
             restoreOriginalOptions: raw.pointee.restore_original_options != 0,
-            activity: try Activity.load(raw))
+            activity: try Activity.load(raw),
+            jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -4244,6 +4433,7 @@ extension Temporal.ResetActivityRequest: ProtobufMessage {
         raw.pointee.keep_paused = self.keepPaused ? 1 : 0
         raw.pointee.restore_original_options = self.restoreOriginalOptions ? 1 : 0
         self.activity?.store(in: raw, writer)
+        raw.pointee.jitter = writer.message(self.jitter)
     }
 }
 

@@ -50,7 +50,8 @@ def check(message, package, official):
     for field in message.field:
         other = theirs.fields_by_number.get(field.number)
         assert other is not None and other.name == field.name, f"{name}.{field.name} = {field.number}"
-        assert form(other) == form(field), f"{name}.{field.name}"
+        # A text that may contain U+0000 is declared as bytes.
+        assert form(other) == form(field) or (form(other), form(field)) == ("text", "bytes"), f"{name}.{field.name}"
         assert other.is_repeated == (field.label == field.LABEL_REPEATED), f"{name}.{field.name}"
     count = len(message.field)
     for nested in message.nested_type:

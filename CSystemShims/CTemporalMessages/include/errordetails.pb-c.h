@@ -15,12 +15,14 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "common.pb-c.h"
+#include "enums.pb-c.h"
 
 typedef struct Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure;
 typedef struct Temporal__Api__Errordetails__V1__QueryFailedFailure Temporal__Api__Errordetails__V1__QueryFailedFailure;
 typedef struct Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure;
 typedef struct Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure;
 typedef struct Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus;
+typedef struct Temporal__Api__Errordetails__V1__ResourceExhaustedFailure Temporal__Api__Errordetails__V1__ResourceExhaustedFailure;
 
 
 /* --- enums --- */
@@ -82,6 +84,17 @@ struct  Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure
 #define TEMPORAL__API__ERRORDETAILS__V1__MULTI_OPERATION_EXECUTION_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor) \
     , 0,NULL }
+
+
+struct  Temporal__Api__Errordetails__V1__ResourceExhaustedFailure
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__ResourceExhaustedCause cause;
+  Temporal__Api__Enums__V1__ResourceExhaustedScope scope;
+};
+#define TEMPORAL__API__ERRORDETAILS__V1__RESOURCE_EXHAUSTED_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__resource_exhausted_failure__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_CAUSE__RESOURCE_EXHAUSTED_CAUSE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE__RESOURCE_EXHAUSTED_SCOPE_UNSPECIFIED }
 
 
 /* Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure methods */
@@ -163,6 +176,25 @@ Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__free_unpacked
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Errordetails__V1__ResourceExhaustedFailure methods */
+void   temporal__api__errordetails__v1__resource_exhausted_failure__init
+                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure         *message);
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message);
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message,
+                      uint8_t             *out);
+size_t temporal__api__errordetails__v1__resource_exhausted_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *
+       temporal__api__errordetails__v1__resource_exhausted_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__errordetails__v1__resource_exhausted_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure_Closure)
@@ -180,6 +212,9 @@ typedef void (*Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__
 typedef void (*Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure_Closure)
                  (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Errordetails__V1__ResourceExhaustedFailure_Closure)
+                 (const Temporal__Api__Errordetails__V1__ResourceExhaustedFailure *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -191,6 +226,7 @@ extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__query_f
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_not_found_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__resource_exhausted_failure__descriptor;
 
 PROTOBUF_C__END_DECLS
 

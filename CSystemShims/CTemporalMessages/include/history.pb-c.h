@@ -62,6 +62,7 @@ typedef struct Temporal__Api__History__V1__ExternalWorkflowExecutionSignaledEven
 typedef struct Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes;
 typedef struct Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes;
 typedef struct Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes;
+typedef struct Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes;
@@ -117,7 +118,8 @@ typedef enum {
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_EXTERNAL_WORKFLOW_EXECUTION_CANCEL_REQUESTED_EVENT_ATTRIBUTES = 32,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ACCEPTED_EVENT_ATTRIBUTES = 46,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_COMPLETED_EVENT_ATTRIBUTES = 48,
-  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ADMITTED_EVENT_ATTRIBUTES = 52
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ADMITTED_EVENT_ATTRIBUTES = 52,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES = 60
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__CASE)
 } Temporal__Api__History__V1__HistoryEvent__AttributesCase;
 
@@ -128,7 +130,10 @@ struct  Temporal__Api__History__V1__HistoryEvent
   Temporal__Api__Common__V1__Timestamp *event_time;
   Temporal__Api__Enums__V1__EventType event_type;
   int64_t task_id;
+  protobuf_c_boolean worker_may_ignore;
   ProtobufCBinaryData user_metadata;
+  size_t n_links;
+  ProtobufCBinaryData *links;
   Temporal__Api__History__V1__HistoryEvent__AttributesCase attributes_case;
   union {
     Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *workflow_execution_started_event_attributes;
@@ -175,11 +180,12 @@ struct  Temporal__Api__History__V1__HistoryEvent
     Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *workflow_execution_update_accepted_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *workflow_execution_update_completed_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *workflow_execution_update_admitted_event_attributes;
+    Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *workflow_execution_options_updated_event_attributes;
   };
 };
 #define TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__history_event__descriptor) \
-    , 0, NULL, TEMPORAL__API__ENUMS__V1__EVENT_TYPE__EVENT_TYPE_UNSPECIFIED, 0, {0,NULL}, TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__NOT_SET, {0} }
+    , 0, NULL, TEMPORAL__API__ENUMS__V1__EVENT_TYPE__EVENT_TYPE_UNSPECIFIED, 0, 0, {0,NULL}, 0,NULL, TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes
@@ -816,6 +822,16 @@ struct  Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEven
 #define TEMPORAL__API__HISTORY__V1__EXTERNAL_WORKFLOW_EXECUTION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor) \
     , 0, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes
+{
+  ProtobufCMessage base;
+  char *attached_request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor) \
+    , (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes
@@ -1655,6 +1671,25 @@ Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttribu
 void   temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__free_unpacked
                      (Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes methods */
+void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes         *message);
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message);
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__workflow_execution_options_updated_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
+       temporal__api__history__v1__workflow_execution_options_updated_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message);
@@ -1843,6 +1878,9 @@ typedef void (*Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutio
 typedef void (*Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes_Closure)
                  (const Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *message,
                   void *closure_data);
+typedef void (*Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes_Closure)
                  (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
                   void *closure_data);
@@ -1901,6 +1939,7 @@ extern const ProtobufCMessageDescriptor temporal__api__history__v1__external_wor
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__request_cancel_external_workflow_execution_initiated_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor;

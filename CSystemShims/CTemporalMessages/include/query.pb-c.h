@@ -43,12 +43,12 @@ struct  Temporal__Api__Query__V1__WorkflowQueryResult
   ProtobufCMessage base;
   Temporal__Api__Enums__V1__QueryResultType result_type;
   ProtobufCBinaryData answer;
-  char *error_message;
+  ProtobufCBinaryData error_message;
   ProtobufCBinaryData failure;
 };
 #define TEMPORAL__API__QUERY__V1__WORKFLOW_QUERY_RESULT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__query__v1__workflow_query_result__descriptor) \
-    , TEMPORAL__API__ENUMS__V1__QUERY_RESULT_TYPE__QUERY_RESULT_TYPE_UNSPECIFIED, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
+    , TEMPORAL__API__ENUMS__V1__QUERY_RESULT_TYPE__QUERY_RESULT_TYPE_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Query__V1__QueryRejected

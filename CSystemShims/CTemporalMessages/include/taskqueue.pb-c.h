@@ -22,6 +22,14 @@ typedef struct Temporal__Api__Taskqueue__V1__TaskQueueMetadata Temporal__Api__Ta
 typedef struct Temporal__Api__Taskqueue__V1__StickyExecutionAttributes Temporal__Api__Taskqueue__V1__StickyExecutionAttributes;
 typedef struct Temporal__Api__Taskqueue__V1__PollerInfo Temporal__Api__Taskqueue__V1__PollerInfo;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueStats Temporal__Api__Taskqueue__V1__TaskQueueStats;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueStatus Temporal__Api__Taskqueue__V1__TaskQueueStatus;
+typedef struct Temporal__Api__Taskqueue__V1__TaskIdBlock Temporal__Api__Taskqueue__V1__TaskIdBlock;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueConfig Temporal__Api__Taskqueue__V1__TaskQueueConfig;
 
 
 /* --- enums --- */
@@ -85,6 +93,98 @@ struct  Temporal__Api__Taskqueue__V1__TaskQueueStats
 #define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_STATS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_stats__descriptor) \
     , 0, NULL, 0, 0 }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection
+{
+  ProtobufCMessage base;
+  size_t n_build_ids;
+  char **build_ids;
+  protobuf_c_boolean unversioned;
+  protobuf_c_boolean all_active;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_SELECTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_version_selection__descriptor) \
+    , 0,NULL, 0, 0 }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry
+{
+  ProtobufCMessage base;
+  int32_t key;
+  Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *value;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_INFO__TYPES_INFO_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__descriptor) \
+    , 0, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo
+{
+  ProtobufCMessage base;
+  size_t n_types_info;
+  Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry **types_info;
+  Temporal__Api__Enums__V1__BuildIdTaskReachability task_reachability;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_version_info__descriptor) \
+    , 0,NULL, TEMPORAL__API__ENUMS__V1__BUILD_ID_TASK_REACHABILITY__BUILD_ID_TASK_REACHABILITY_UNSPECIFIED }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo
+{
+  ProtobufCMessage base;
+  size_t n_pollers;
+  Temporal__Api__Taskqueue__V1__PollerInfo **pollers;
+  Temporal__Api__Taskqueue__V1__TaskQueueStats *stats;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_TYPE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_type_info__descriptor) \
+    , 0,NULL, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueStatus
+{
+  ProtobufCMessage base;
+  int64_t backlog_count_hint;
+  int64_t read_level;
+  int64_t ack_level;
+  double rate_per_second;
+  Temporal__Api__Taskqueue__V1__TaskIdBlock *task_id_block;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_STATUS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_status__descriptor) \
+    , 0, 0, 0, 0, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskIdBlock
+{
+  ProtobufCMessage base;
+  int64_t start_id;
+  int64_t end_id;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_ID_BLOCK__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_id_block__descriptor) \
+    , 0, 0 }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo
+{
+  ProtobufCMessage base;
+  char *current_version;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSIONING_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueConfig
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_config__descriptor) \
+     }
 
 
 /* Temporal__Api__Taskqueue__V1__TaskQueue methods */
@@ -182,6 +282,142 @@ Temporal__Api__Taskqueue__V1__TaskQueueStats *
 void   temporal__api__taskqueue__v1__task_queue_stats__free_unpacked
                      (Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection methods */
+void   temporal__api__taskqueue__v1__task_queue_version_selection__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection         *message);
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message);
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_version_selection__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *
+       temporal__api__taskqueue__v1__task_queue_version_selection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_version_selection__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry methods */
+void   temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry         *message);
+/* Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo methods */
+void   temporal__api__taskqueue__v1__task_queue_version_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo         *message);
+size_t temporal__api__taskqueue__v1__task_queue_version_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message);
+size_t temporal__api__taskqueue__v1__task_queue_version_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_version_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *
+       temporal__api__taskqueue__v1__task_queue_version_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_version_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo methods */
+void   temporal__api__taskqueue__v1__task_queue_type_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo         *message);
+size_t temporal__api__taskqueue__v1__task_queue_type_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message);
+size_t temporal__api__taskqueue__v1__task_queue_type_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_type_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *
+       temporal__api__taskqueue__v1__task_queue_type_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_type_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueStatus methods */
+void   temporal__api__taskqueue__v1__task_queue_status__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus         *message);
+size_t temporal__api__taskqueue__v1__task_queue_status__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message);
+size_t temporal__api__taskqueue__v1__task_queue_status__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_status__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueStatus   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueStatus *
+       temporal__api__taskqueue__v1__task_queue_status__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_status__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskIdBlock methods */
+void   temporal__api__taskqueue__v1__task_id_block__init
+                     (Temporal__Api__Taskqueue__V1__TaskIdBlock         *message);
+size_t temporal__api__taskqueue__v1__task_id_block__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message);
+size_t temporal__api__taskqueue__v1__task_id_block__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_id_block__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskIdBlock   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskIdBlock *
+       temporal__api__taskqueue__v1__task_id_block__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_id_block__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo methods */
+void   temporal__api__taskqueue__v1__task_queue_versioning_info__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo         *message);
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message);
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_versioning_info__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
+       temporal__api__taskqueue__v1__task_queue_versioning_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueConfig methods */
+void   temporal__api__taskqueue__v1__task_queue_config__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig         *message);
+size_t temporal__api__taskqueue__v1__task_queue_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message);
+size_t temporal__api__taskqueue__v1__task_queue_config__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueueConfig   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueueConfig *
+       temporal__api__taskqueue__v1__task_queue_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueue_Closure)
@@ -199,6 +435,30 @@ typedef void (*Temporal__Api__Taskqueue__V1__PollerInfo_Closure)
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueStats_Closure)
                  (const Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo__TypesInfoEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueStatus_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueStatus *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskIdBlock_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskIdBlock *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueConfig_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -210,6 +470,14 @@ extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_stats__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_selection__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_type_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_status__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_id_block__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__descriptor;
 
 PROTOBUF_C__END_DECLS
 

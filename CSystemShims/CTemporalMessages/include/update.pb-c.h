@@ -50,10 +50,12 @@ struct  Temporal__Api__Update__V1__Request
   Temporal__Api__Update__V1__Meta *meta;
   ProtobufCBinaryData input;
   char *request_id;
+  size_t n_links;
+  ProtobufCBinaryData *links;
 };
 #define TEMPORAL__API__UPDATE__V1__REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__update__v1__request__descriptor) \
-    , NULL, {0,NULL}, (char *)protobuf_c_empty_string }
+    , NULL, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Update__V1__Input

@@ -21,12 +21,17 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionInfo Temporal__Api__Workflow__V1__WorkflowExecutionInfo;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo;
+typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionConfig Temporal__Api__Workflow__V1__WorkflowExecutionConfig;
 typedef struct Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingChildExecutionInfo Temporal__Api__Workflow__V1__PendingChildExecutionInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo Temporal__Api__Workflow__V1__PendingActivityInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual;
+typedef struct Temporal__Api__Workflow__V1__OnConflictOptions Temporal__Api__Workflow__V1__OnConflictOptions;
+typedef struct Temporal__Api__Workflow__V1__RequestIdInfo Temporal__Api__Workflow__V1__RequestIdInfo;
+typedef struct Temporal__Api__Workflow__V1__ResetPoints Temporal__Api__Workflow__V1__ResetPoints;
+typedef struct Temporal__Api__Workflow__V1__ResetPointInfo Temporal__Api__Workflow__V1__ResetPointInfo;
 
 
 /* --- enums --- */
@@ -65,6 +70,7 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   Temporal__Api__Common__V1__WorkflowExecution *root_execution;
   char *first_run_id;
   ProtobufCBinaryData priority;
+  Temporal__Api__Workflow__V1__ResetPoints *auto_reset_points;
   Temporal__Api__Workflow__V1__WorkflowExecutionInfo__MemoCase _memo_case;
   union {
     ProtobufCBinaryData memo;
@@ -76,7 +82,18 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_info__descriptor) \
-    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
+    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Temporal__Api__Workflow__V1__RequestIdInfo *value;
+};
+#define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__REQUEST_ID_INFOS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo
@@ -86,10 +103,13 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo
   Temporal__Api__Common__V1__Timestamp *run_expiration_time;
   protobuf_c_boolean cancel_requested;
   Temporal__Api__Common__V1__Timestamp *original_start_time;
+  char *reset_run_id;
+  size_t n_request_id_infos;
+  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry **request_id_infos;
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_extended_info__descriptor) \
-    , NULL, NULL, 0, NULL }
+    , NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionConfig
@@ -193,6 +213,55 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo
     , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, {0,NULL}, NULL, NULL }
 
 
+struct  Temporal__Api__Workflow__V1__OnConflictOptions
+{
+  ProtobufCMessage base;
+  protobuf_c_boolean attach_request_id;
+  protobuf_c_boolean attach_links;
+};
+#define TEMPORAL__API__WORKFLOW__V1__ON_CONFLICT_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__on_conflict_options__descriptor) \
+    , 0, 0 }
+
+
+struct  Temporal__Api__Workflow__V1__RequestIdInfo
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__EventType event_type;
+  int64_t event_id;
+  protobuf_c_boolean buffered;
+};
+#define TEMPORAL__API__WORKFLOW__V1__REQUEST_ID_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__request_id_info__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__EVENT_TYPE__EVENT_TYPE_UNSPECIFIED, 0, 0 }
+
+
+struct  Temporal__Api__Workflow__V1__ResetPoints
+{
+  ProtobufCMessage base;
+  size_t n_points;
+  Temporal__Api__Workflow__V1__ResetPointInfo **points;
+};
+#define TEMPORAL__API__WORKFLOW__V1__RESET_POINTS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__reset_points__descriptor) \
+    , 0,NULL }
+
+
+struct  Temporal__Api__Workflow__V1__ResetPointInfo
+{
+  ProtobufCMessage base;
+  char *binary_checksum;
+  char *run_id;
+  int64_t first_workflow_task_completed_id;
+  Temporal__Api__Common__V1__Timestamp *create_time;
+  protobuf_c_boolean resettable;
+  char *build_id;
+};
+#define TEMPORAL__API__WORKFLOW__V1__RESET_POINT_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__reset_point_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string }
+
+
 /* Temporal__Api__Workflow__V1__WorkflowExecutionInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionInfo         *message);
@@ -212,6 +281,9 @@ Temporal__Api__Workflow__V1__WorkflowExecutionInfo *
 void   temporal__api__workflow__v1__workflow_execution_info__free_unpacked
                      (Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry methods */
+void   temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry         *message);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_extended_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo         *message);
@@ -313,10 +385,89 @@ Temporal__Api__Workflow__V1__PendingActivityInfo *
 void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
                      (Temporal__Api__Workflow__V1__PendingActivityInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__OnConflictOptions methods */
+void   temporal__api__workflow__v1__on_conflict_options__init
+                     (Temporal__Api__Workflow__V1__OnConflictOptions         *message);
+size_t temporal__api__workflow__v1__on_conflict_options__get_packed_size
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message);
+size_t temporal__api__workflow__v1__on_conflict_options__pack
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__on_conflict_options__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__OnConflictOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__OnConflictOptions *
+       temporal__api__workflow__v1__on_conflict_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__on_conflict_options__free_unpacked
+                     (Temporal__Api__Workflow__V1__OnConflictOptions *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__RequestIdInfo methods */
+void   temporal__api__workflow__v1__request_id_info__init
+                     (Temporal__Api__Workflow__V1__RequestIdInfo         *message);
+size_t temporal__api__workflow__v1__request_id_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message);
+size_t temporal__api__workflow__v1__request_id_info__pack
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__request_id_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__RequestIdInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__RequestIdInfo *
+       temporal__api__workflow__v1__request_id_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__request_id_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__RequestIdInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__ResetPoints methods */
+void   temporal__api__workflow__v1__reset_points__init
+                     (Temporal__Api__Workflow__V1__ResetPoints         *message);
+size_t temporal__api__workflow__v1__reset_points__get_packed_size
+                     (const Temporal__Api__Workflow__V1__ResetPoints   *message);
+size_t temporal__api__workflow__v1__reset_points__pack
+                     (const Temporal__Api__Workflow__V1__ResetPoints   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__reset_points__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__ResetPoints   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__ResetPoints *
+       temporal__api__workflow__v1__reset_points__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__reset_points__free_unpacked
+                     (Temporal__Api__Workflow__V1__ResetPoints *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__ResetPointInfo methods */
+void   temporal__api__workflow__v1__reset_point_info__init
+                     (Temporal__Api__Workflow__V1__ResetPointInfo         *message);
+size_t temporal__api__workflow__v1__reset_point_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message);
+size_t temporal__api__workflow__v1__reset_point_info__pack
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__reset_point_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__ResetPointInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__ResetPointInfo *
+       temporal__api__workflow__v1__reset_point_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__reset_point_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__ResetPointInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionInfo_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry_Closure)
+                 (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry *message,
                   void *closure_data);
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
@@ -339,6 +490,18 @@ typedef void (*Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo_Closu
 typedef void (*Temporal__Api__Workflow__V1__PendingActivityInfo_Closure)
                  (const Temporal__Api__Workflow__V1__PendingActivityInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__OnConflictOptions_Closure)
+                 (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__RequestIdInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__RequestIdInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__ResetPoints_Closure)
+                 (const Temporal__Api__Workflow__V1__ResetPoints *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__ResetPointInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -347,12 +510,17 @@ typedef void (*Temporal__Api__Workflow__V1__PendingActivityInfo_Closure)
 
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_config__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_workflow_task_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_child_execution_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__pause_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__pause_info__manual__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict_options__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__request_id_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_points__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -49,6 +49,7 @@ typedef struct Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest 
 typedef struct Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse;
 typedef struct Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry;
 typedef struct Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest;
+typedef struct Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities;
 typedef struct Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry;
 typedef struct Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse;
 typedef struct Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest;
@@ -100,6 +101,9 @@ typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequ
 typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry;
 typedef struct Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest;
 typedef struct Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest;
@@ -283,10 +287,13 @@ struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest
   Temporal__Api__Enums__V1__WorkflowIdConflictPolicy workflow_id_conflict_policy;
   ProtobufCBinaryData user_metadata;
   ProtobufCBinaryData priority;
+  size_t n_links;
+  ProtobufCBinaryData *links;
+  Temporal__Api__Workflow__V1__OnConflictOptions *on_conflict_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse
@@ -297,10 +304,11 @@ struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse
   protobuf_c_boolean started;
   Temporal__Api__Enums__V1__WorkflowExecutionStatus status;
   char *first_execution_run_id;
+  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest
@@ -328,10 +336,12 @@ struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequ
   Temporal__Api__Enums__V1__WorkflowIdConflictPolicy workflow_id_conflict_policy;
   ProtobufCBinaryData user_metadata;
   ProtobufCBinaryData priority;
+  size_t n_links;
+  ProtobufCBinaryData *links;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WITH_START_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, {0,NULL}, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, {0,NULL}, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse
@@ -340,10 +350,11 @@ struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResp
   char *run_id;
   protobuf_c_boolean started;
   char *first_execution_run_id;
+  Temporal__Api__Common__V1__Link *signal_link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WITH_START_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL }
 
 
 typedef enum {
@@ -423,10 +434,11 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest
   char *namespace_;
   Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
   char *identity;
+  char *worker_instance_key;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry
@@ -475,6 +487,16 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
     , {0,NULL}, NULL, NULL, 0, 0, 0, 0, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0,NULL, 0,NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
+struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities
+{
+  ProtobufCMessage base;
+  protobuf_c_boolean discard_speculative_workflow_task_with_events;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__CAPABILITIES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__descriptor) \
+    , 0 }
+
+
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry
 {
   ProtobufCMessage base;
@@ -505,10 +527,11 @@ struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest
   Temporal__Api__Protocol__V1__Message **messages;
   ProtobufCBinaryData sdk_metadata;
   ProtobufCBinaryData metering_metadata;
+  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities *capabilities;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor) \
-    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL} }
+    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse
@@ -554,10 +577,11 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest
   Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
   char *identity;
   Temporal__Api__Taskqueue__V1__TaskQueueMetadata *task_queue_metadata;
+  char *worker_instance_key;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse
@@ -788,10 +812,12 @@ struct  Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionReques
   char *request_id;
   char *first_execution_run_id;
   char *reason;
+  size_t n_links;
+  ProtobufCBinaryData *links;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__REQUEST_CANCEL_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RequestCancelWorkflowExecutionResponse
@@ -813,19 +839,22 @@ struct  Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionRequest
   char *identity;
   char *request_id;
   ProtobufCBinaryData header;
+  size_t n_links;
+  ProtobufCBinaryData *links;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse
 {
   ProtobufCMessage base;
+  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor) \
-     }
+    , NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest
@@ -837,10 +866,12 @@ struct  Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest
   ProtobufCBinaryData details;
   char *identity;
   char *first_execution_run_id;
+  size_t n_links;
+  ProtobufCBinaryData *links;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse
@@ -918,13 +949,13 @@ struct  Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest
   ProtobufCBinaryData task_token;
   Temporal__Api__Enums__V1__QueryResultType completed_type;
   ProtobufCBinaryData query_result;
-  char *error_message;
+  ProtobufCBinaryData error_message;
   char *namespace_;
   ProtobufCBinaryData failure;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_QUERY_TASK_COMPLETED_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor) \
-    , {0,NULL}, TEMPORAL__API__ENUMS__V1__QUERY_RESULT_TYPE__QUERY_RESULT_TYPE_UNSPECIFIED, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+    , {0,NULL}, TEMPORAL__API__ENUMS__V1__QUERY_RESULT_TYPE__QUERY_RESULT_TYPE_UNSPECIFIED, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse
@@ -964,10 +995,14 @@ struct  Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest
   char *identity;
   char *reason;
   ProtobufCBinaryData worker_heartbeat;
+  char *worker_instance_key;
+  char *task_queue;
+  size_t n_task_queue_types;
+  Temporal__Api__Enums__V1__TaskQueueType *task_queue_types;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SHUTDOWN_WORKER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__shutdown_worker_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__ShutdownWorkerResponse
@@ -1066,10 +1101,11 @@ struct  Temporal__Api__Workflowservice__V1__QueryWorkflowResponse
   ProtobufCMessage base;
   ProtobufCBinaryData query_result;
   Temporal__Api__Query__V1__QueryRejected *query_rejected;
+  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__QUERY_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__query_workflow_response__descriptor) \
-    , {0,NULL}, NULL }
+    , {0,NULL}, NULL, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest
@@ -1107,10 +1143,51 @@ struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest
   Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
   Temporal__Api__Enums__V1__TaskQueueType task_queue_type;
   protobuf_c_boolean report_stats;
+  protobuf_c_boolean include_task_queue_status;
+  Temporal__Api__Enums__V1__DescribeTaskQueueMode api_mode;
+  Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection *versions;
+  size_t n_task_queue_types;
+  Temporal__Api__Enums__V1__TaskQueueType *task_queue_types;
+  protobuf_c_boolean report_pollers;
+  protobuf_c_boolean report_task_reachability;
+  protobuf_c_boolean report_config;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__TASK_QUEUE_TYPE__TASK_QUEUE_TYPE_UNSPECIFIED, 0 }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__TASK_QUEUE_TYPE__TASK_QUEUE_TYPE_UNSPECIFIED, 0, 0, TEMPORAL__API__ENUMS__V1__DESCRIBE_TASK_QUEUE_MODE__DESCRIBE_TASK_QUEUE_MODE_UNSPECIFIED, NULL, 0,NULL, 0, 0, 0 }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit
+{
+  ProtobufCMessage base;
+  float requests_per_second;
+  Temporal__Api__Enums__V1__RateLimitSource rate_limit_source;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__EFFECTIVE_RATE_LIMIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__descriptor) \
+    , 0, TEMPORAL__API__ENUMS__V1__RATE_LIMIT_SOURCE__RATE_LIMIT_SOURCE_UNSPECIFIED }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo *value;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__VERSIONS_INFO_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry
+{
+  ProtobufCMessage base;
+  int32_t key;
+  Temporal__Api__Taskqueue__V1__TaskQueueStats *value;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__STATS_BY_PRIORITY_KEY_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__descriptor) \
+    , 0, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse
@@ -1119,10 +1196,18 @@ struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse
   size_t n_pollers;
   Temporal__Api__Taskqueue__V1__PollerInfo **pollers;
   Temporal__Api__Taskqueue__V1__TaskQueueStats *stats;
+  Temporal__Api__Taskqueue__V1__TaskQueueStatus *task_queue_status;
+  size_t n_versions_info;
+  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry **versions_info;
+  Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *versioning_info;
+  Temporal__Api__Taskqueue__V1__TaskQueueConfig *config;
+  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit *effective_rate_limit;
+  size_t n_stats_by_priority_key;
+  Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry **stats_by_priority_key;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_task_queue_response__descriptor) \
-    , 0,NULL, NULL }
+    , 0,NULL, NULL, NULL, 0,NULL, NULL, NULL, NULL, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest
@@ -1145,10 +1230,11 @@ struct  Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse
   Temporal__Api__Update__V1__UpdateRef *update_ref;
   ProtobufCBinaryData outcome;
   Temporal__Api__Enums__V1__UpdateWorkflowExecutionLifecycleStage stage;
+  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor) \
-    , NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED }
+    , NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest
@@ -1427,6 +1513,7 @@ struct  Temporal__Api__Workflowservice__V1__UnpauseActivityRequest
   char *identity;
   protobuf_c_boolean reset_attempts;
   protobuf_c_boolean reset_heartbeat;
+  Temporal__Api__Common__V1__Duration *jitter;
   Temporal__Api__Workflowservice__V1__UnpauseActivityRequest__ActivityCase activity_case;
   union {
     char *id;
@@ -1436,7 +1523,7 @@ struct  Temporal__Api__Workflowservice__V1__UnpauseActivityRequest
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__unpause_activity_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__UnpauseActivityResponse
@@ -1465,6 +1552,7 @@ struct  Temporal__Api__Workflowservice__V1__ResetActivityRequest
   protobuf_c_boolean reset_heartbeat;
   protobuf_c_boolean keep_paused;
   protobuf_c_boolean restore_original_options;
+  Temporal__Api__Common__V1__Duration *jitter;
   Temporal__Api__Workflowservice__V1__ResetActivityRequest__ActivityCase activity_case;
   union {
     char *id;
@@ -1474,7 +1562,7 @@ struct  Temporal__Api__Workflowservice__V1__ResetActivityRequest
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__reset_activity_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_ACTIVITY_REQUEST__ACTIVITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__ResetActivityResponse
@@ -1897,6 +1985,9 @@ Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *
 void   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities methods */
+void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__init
+                     (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities         *message);
 /* Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry methods */
 void   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init
                      (Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry         *message);
@@ -2834,6 +2925,15 @@ Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *
 void   temporal__api__workflowservice__v1__describe_task_queue_request__free_unpacked
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit methods */
+void   temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit         *message);
+/* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry methods */
+void   temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry         *message);
+/* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry methods */
+void   temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__init
+                     (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry         *message);
 /* Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse methods */
 void   temporal__api__workflowservice__v1__describe_task_queue_response__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse         *message);
@@ -3418,6 +3518,9 @@ typedef void (*Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
 typedef void (*Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry_Closure)
                  (const Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__QueryResultsEntry *message,
                   void *closure_data);
@@ -3570,6 +3673,15 @@ typedef void (*Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResp
                   void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__VersionsInfoEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__StatsByPriorityKeyEntry *message,
                   void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse *message,
@@ -4121,6 +4233,7 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_response__queries_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__capabilities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor;
@@ -4172,6 +4285,9 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__desc
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor;

@@ -110,7 +110,7 @@ final class PendingQueries {
         }
         let details = Temporal.QueryFailedFailure(failure: request.failure)
         query.call.fail(
-            GRPCStatus(.invalidArgument, request.errorMessage),
+            GRPCStatus(.invalidArgument, String(decoding: request.errorMessage, as: UTF8.self)),
             details: StatusDetails("temporal.api.errordetails.v1.QueryFailedFailure", details.encoded()))
     }
 

@@ -236,7 +236,7 @@ let package = Package(
             of: "Node",
             [
                 "RaftoralBase", "RaftoralRaft", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages",
-                "RaftoralWorkflow",
+                "RaftoralWorkflow", "RaftoralEngine", "RaftoralTemporalMessages",
             ]),
         tests(of: "Reactor", ["RaftoralBase"]),
         tests(of: "Raftoral", node + [logging, metrics]),

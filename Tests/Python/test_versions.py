@@ -1,17 +1,24 @@
-"""Nodes of the previous version beside those of this one, under load. `make versions` builds that version from git and runs
+"""Nodes of the previous version beside those of this one, in use. `make versions` builds that version from git and runs
 this; RAFTORAL_PREVIOUS is its program."""
 
+import asyncio
 import os
 import pathlib
 import random
 import signal
 
 import pytest
-from nodes import Processes, leader_and_followers, wait_for, wait_for_voters
+import raftoral_pb2 as pb
+import stored_runs
+from nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
+from releases import TEMPORAL_LEVEL
 from test_kill_nine import Load, check_digests, check_results, check_values
+from workflows_in_flight import WorkflowsInFlight
 
 PREVIOUS = os.environ.get("RAFTORAL_PREVIOUS")
 pytestmark = pytest.mark.skipif(not PREVIOUS, reason="RAFTORAL_PREVIOUS is not set: make versions")
+# The first protocol level that `cluster upgrade` accepts.
+FUNCTIONS_LEVEL = 5
 
 
 @pytest.fixture
@@ -22,21 +29,23 @@ def previous(tmp_path):
     started.end_all()
 
 
+def exchange(nodes, place, version):
+    """As docs/upgrading.md has it: end one node, start the other program on its data, wait until it is not behind."""
+    node = nodes[place]
+    node.send(signal.SIGTERM)
+    assert node.wait() == 0, node.err.text
+    nodes[place] = version.node(port=node.port).wait_until_running()
+    goal = {g.group_id: g.applied_index for n in nodes for g in n.status().groups}
+    wait_for("it has caught up", lambda: all(g.applied_index >= goal[g.group_id] for g in nodes[place].status().groups))
+
+
 class Cluster:
     def __init__(self, nodes, chance):
         self.nodes, self.chance = nodes, chance
         self.load = Load([node.address for node in nodes], chance)
 
     def exchange(self, place, version):
-        """As docs/upgrading.md has it: end one node, start the other program on its data, wait until it is not behind."""
-        node = self.nodes[place]
-        node.send(signal.SIGTERM)
-        assert node.wait() == 0, node.err.text
-        self.nodes[place] = version.node(port=node.port).wait_until_running()
-        goal = {g.group_id: g.applied_index for n in self.nodes for g in n.status().groups}
-        wait_for(
-            "it has caught up",
-            lambda: all(g.applied_index >= goal[g.group_id] for g in self.nodes[place].status().groups))
+        exchange(self.nodes, place, version)
         self.goes_on()
 
     def goes_on(self):
@@ -65,6 +74,13 @@ def upgrade_workflows(program, node):
     return program.run("cluster", "upgrade", "--backup", "before.sqlite", "--force", "--address", node.address)
 
 
+def wait_for_own_level(nodes):
+    """Of a cluster whose nodes all run this version. The first of them has announced its level long ago."""
+    level = max(member.protocol_level for member in nodes[0].status().members)
+    wait_for(f"protocol level {level}", lambda: all(node.status().protocol_level == level for node in nodes))
+    return level
+
+
 def test_rolling_upgrade_and_the_way_back(processes, previous):
     cluster = Cluster(previous.cluster(3), random.Random(1))
     try:
@@ -79,13 +95,17 @@ def test_rolling_upgrade_and_the_way_back(processes, previous):
         ]:
             cluster.exchange(place, version)
             if place == first and version is processes:
+                assert cluster.nodes[first].status().protocol_level == old_level
                 code, _, err = upgrade_workflows(processes, cluster.nodes[first])
-                assert code == 1 and "not before all nodes of the cluster run version" in err
+                if old_level < FUNCTIONS_LEVEL:
+                    assert code == 1 and "not before all nodes of the cluster run version" in err
+                else:
+                    assert code == 0, err
             # Programs of both versions speak to nodes of both.
             for program in (previous, processes):
                 for node in cluster.nodes:
                     assert listed_levels(program, node).count("127.0.0.1:") >= 3
-        level = cluster.nodes[0].status().protocol_level
+        level = wait_for_own_level(cluster.nodes)
         assert level >= old_level
 
         # All are new: back is refused once the level has risen, by name, and works while it has not.
@@ -108,6 +128,38 @@ def test_rolling_upgrade_and_the_way_back(processes, previous):
     finally:
         cluster.load.stop()
     cluster.check()
+
+
+def test_temporal_workflows_outlive_a_rolling_upgrade_and_the_way_back(processes, previous):
+    nodes = previous.cluster(3)
+    if nodes[0].status().protocol_level < TEMPORAL_LEVEL:
+        pytest.skip("the previous version has no Temporal workflows")
+    stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, nodes[0]), PATIENCE))
+    flight = WorkflowsInFlight(nodes)
+
+    def lead(place):
+        """The leader hands out the tasks."""
+        wanted = nodes[place].status().node_id
+        leader, _ = leader_and_followers(nodes)
+        leader.cluster.TransferLeader(pb.TransferLeaderRequest(group_id=1, node_id=wanted), timeout=PATIENCE)
+        wait_for("it leads", lambda: all(node.group().leader_node_id == wanted for node in nodes))
+
+    flight.advance()
+    # Node 2 stays old. The leaders are new, old, old again after the way back, and new.
+    for place, version, leader in [(0, processes, 0), (1, processes, 2), (0, previous, 0), (0, processes, 1)]:
+        exchange(nodes, place, version)
+        lead(leader)
+        flight.advance()
+        if leader == 2:
+            flight.play_scenarios()
+        flight.check_histories(oldest=nodes[2])
+    exchange(nodes, 2, processes)
+    wait_for_own_level(nodes)
+    lead(2)
+    flight.finish()
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], stored), PATIENCE))
+    flight.check_histories(oldest=nodes[2])
+    check_digests(nodes)
 
 
 def test_nodes_of_both_versions_join_and_take_over(processes, previous):

@@ -45,7 +45,7 @@ final class ReleasedLogTests: XCTestCase {
                 origin: envelope.origin)
             let answer = fields(of: machine.apply(envelope.payload, applied).result)
             return (entry.answer ?? [:]).filter { answer[$0.key] != $0.value }.map { name, value in
-                "entry \(entry.index), \(entry.call ?? ""): \(name) was '\(value)', and is '\(answer[name] ?? "")'"
+                "entry \(entry.index), \(entry.call ?? ""): \(name) was '\(value)', and is '\(answer[name] ?? "absent")'"
             }
         }
     }

@@ -84,6 +84,7 @@ let package = Package(
         shims("CUVShims", ["RaftoralCUV"]),
         shims("CMessages", ["RaftoralCProtobuf"]),
         shims("CTemporalMessages", ["RaftoralCProtobuf"]),
+        shims("CRequestCheck"),
         shims("CChecksum"),
         shims("COpenSSLShims", ["RaftoralCOpenSSL"]),
         shims("CMicroHTTPDShims", ["RaftoralCMicroHTTPD"]),
@@ -136,7 +137,7 @@ let package = Package(
                 "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
                 "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
                 "RaftoralEngine", "RaftoralAccess", "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup",
-                "RaftoralCMessages",
+                "RaftoralCMessages", "RaftoralCRequestCheck",
                 logging, collections,
             ]),
         module(

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Regenerates what is generated from .proto files: the protobuf-c code, the Swift values and their coding, the paths and
-# registration of services, and the descriptions that server reflection serves. With --check, changes nothing and fails
-# when the committed files differ from fresh output. Needs protoc-c 1.4.1 (Debian: protobuf-c-compiler), protoc and Python 3.11.
+# registration of services, the check of requests, and the descriptions that server reflection serves. With --check, changes
+# nothing and fails when the committed files differ from fresh output.
+# Needs protoc-c 1.4.1 (Debian: protobuf-c-compiler), protoc and Python 3.11.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -52,6 +53,11 @@ generate() { # generate PROTO C SWIFT [SERVICES CORE]
 generate proto CSystemShims/CMessages Sources/Messages/Generated Sources/Node/Services Sources/Workflow
 generate proto/temporal CSystemShims/CTemporalMessages Sources/TemporalMessages Sources/Node/Temporal
 generate Tests/Messages/proto Tests/Messages/C Tests/Messages/Swift
+
+# The table by which requests of Temporal's API are checked. The public descriptors are those of the SDK that the examples use.
+mkdir "$fresh/requests"
+"$(scripts/venv.sh Examples)" -B scripts/request_table.py >"$fresh/requests/request_table.c"
+place "$fresh/requests" CSystemShims/CRequestCheck request_table.c
 
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 mkdir "$fresh/reflection"

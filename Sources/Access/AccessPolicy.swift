@@ -157,10 +157,10 @@ enum AccessRequirement: Equatable {
     private static let reading = ["Get", "Describe", "List", "Watch", "Query", "Count"]
 
     private static func isOfWorkers(_ method: Substring) -> Bool {
-        // Callers of an update wait for its end by a poll.
-        method != "PollWorkflowExecutionUpdate"
-            && ["Poll", "Respond", "RecordActivity", "RecordWorkerHeartbeat", "ResetSticky", "ShutdownWorker"].contains(
-                where: method.hasPrefix)
+        // Clients poll, too: for the end of an update, for example.
+        if method.hasPrefix("Poll") { return method.hasSuffix("TaskQueue") }
+        return ["Respond", "RecordActivity", "RecordWorkerHeartbeat", "FetchWorker", "ResetSticky", "ShutdownWorker"]
+            .contains(where: method.hasPrefix)
     }
 
     /// `raftoral.VariableService` of `/raftoral.VariableService/Put`.

@@ -19,7 +19,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 }
 
 enum FuzzTarget: String, CaseIterable {
-    case http2, grpc, gzip, messages, peers, snapshots, log
+    case http2, grpc, gzip, messages, requests, peers, snapshots, log
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -37,6 +37,7 @@ enum FuzzTarget: String, CaseIterable {
         case .grpc: readMessages(bytes)
         case .gzip: FuzzConnection.serveCompressed(bytes)
         case .messages: decodeMessages(bytes)
+        case .requests: checkRequest(bytes)
         case .peers: stepPeerMessage(bytes)
         case .snapshots: if bytes.first == 0 { restoreSnapshot(bytes) } else { assembleSnapshots(bytes) }
         case .log: decodeLog(bytes)
@@ -76,6 +77,14 @@ private func check<Value: WireMessage>(_ type: Value.Type, _ bytes: UnsafeRawBuf
 
 private func decodeMessages(_ bytes: UnsafeRawBufferPointer) {
     for type in AllMessages.types { check(type, bytes) }
+}
+
+/// The bytes as the request of each call of Temporal's API.
+private func checkRequest(_ bytes: UnsafeRawBufferPointer) {
+    for call in PublicCall.all {
+        guard let refusal = call.check?.refusal(of: bytes) else { continue }
+        precondition(refusal.reason.utf8.count <= GRPCStatus.messageByteCountMax, "the reason is not cut")
+    }
 }
 
 private func stepPeerMessage(_ bytes: UnsafeRawBufferPointer) {

@@ -109,6 +109,8 @@ final class AccessTests: XCTestCase {
         XCTAssertFalse(may("wim", "ResetWorkflowExecution"))
         XCTAssertFalse(may("wim", "StartWorkflowExecution"))
         XCTAssertTrue(may("ada", "ListWorkflowExecutions"))
+        XCTAssertTrue(may("eve", "PollActivityExecution"))
+        XCTAssertTrue(may("wim", "FetchWorkerConfig"))
         XCTAssertFalse(may("ada", "PollWorkflowTaskQueue"))
         XCTAssertFalse(may("bob", "StartWorkflowExecution"))
         XCTAssertTrue(may("eve", "StartWorkflowExecution"))

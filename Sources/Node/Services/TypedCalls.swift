@@ -11,9 +11,20 @@ extension GRPCServer {
     func unary<Request: WireMessage>(
         _ path: String, _ type: Request.Type, _ handler: @escaping (UnaryCall, Request) -> Void
     ) {
+        unary(path, type, handler) { call, refusal, _ in call.fail(refusal.status) }
+    }
+
+    /// - Parameter refuse: answers a request that cannot be decoded, or that fails the check of Temporal's API.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    func unary<Request: WireMessage>(
+        _ path: String, _ type: Request.Type, _ handler: @escaping (UnaryCall, Request) -> Void,
+        refuse: @escaping (UnaryCall, RequestRefusal, UnsafeRawBufferPointer) -> Void
+    ) {
+        let check = PublicCall.checks[path]
         unary(path) { call, bytes in
+            if let refusal = check?.refusal(of: bytes) { return refuse(call, refusal, bytes) }
             do throws(DecodingFailure) { handler(call, try Request(decoding: bytes)) } catch {
-                call.fail(GRPCStatus(code: .invalidArgument, message: error.description))
+                refuse(call, RequestRefusal(reason: error.description), bytes)
             }
         }
     }

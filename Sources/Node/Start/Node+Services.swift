@@ -47,6 +47,7 @@ extension Node {
             VariableService(node: self, group: group).register(on: server)
             let service = TemporalService(node: self, group: group)
             service.register(on: server)
+            service.registerRefusals(on: server)
             TemporalOperatorService(service: service).register(on: server)
         }
     }

@@ -63,6 +63,10 @@ static const raftoral_message_type failure_ResetWorkflowFailureInfo;
 static const raftoral_message_type failure_ServerFailureInfo;
 static const raftoral_message_type failure_TerminatedFailureInfo;
 static const raftoral_message_type failure_TimeoutFailureInfo;
+static const raftoral_message_type filter_StartTimeFilter;
+static const raftoral_message_type filter_StatusFilter;
+static const raftoral_message_type filter_WorkflowExecutionFilter;
+static const raftoral_message_type filter_WorkflowTypeFilter;
 static const raftoral_message_type namespace_NamespaceFilter;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry;
@@ -117,10 +121,13 @@ static const raftoral_message_type workflowservice_DescribeWorkflowExecutionRequ
 static const raftoral_message_type workflowservice_ExecuteMultiOperationRequest;
 static const raftoral_message_type workflowservice_ExecuteMultiOperationRequest_Operation;
 static const raftoral_message_type workflowservice_GetClusterInfoRequest;
+static const raftoral_message_type workflowservice_GetSearchAttributesRequest;
 static const raftoral_message_type workflowservice_GetSystemInfoRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest;
+static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListNamespacesRequest;
+static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListWorkersRequest;
 static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_PauseActivityExecutionRequest;
@@ -149,6 +156,7 @@ static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedR
 static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedRequest_Capabilities;
 static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedRequest_QueryResultsEntry;
 static const raftoral_message_type workflowservice_RespondWorkflowTaskFailedRequest;
+static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ShutdownWorkerRequest;
 static const raftoral_message_type workflowservice_SignalWithStartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest;
@@ -638,6 +646,28 @@ static const raftoral_field_rule failure_TimeoutFailureInfo_fields[3] = {
 };
 static const raftoral_message_type failure_TimeoutFailureInfo = {"temporal.api.failure.v1.TimeoutFailureInfo", failure_TimeoutFailureInfo_fields, 3};
 
+static const raftoral_field_rule filter_StartTimeFilter_fields[3] = {
+    [1] = {.name = "earliest_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [2] = {.name = "latest_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+};
+static const raftoral_message_type filter_StartTimeFilter = {"temporal.api.filter.v1.StartTimeFilter", filter_StartTimeFilter_fields, 3};
+
+static const raftoral_field_rule filter_StatusFilter_fields[2] = {
+    [1] = {.name = "status", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type filter_StatusFilter = {"temporal.api.filter.v1.StatusFilter", filter_StatusFilter_fields, 2};
+
+static const raftoral_field_rule filter_WorkflowExecutionFilter_fields[3] = {
+    [1] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type filter_WorkflowExecutionFilter = {"temporal.api.filter.v1.WorkflowExecutionFilter", filter_WorkflowExecutionFilter_fields, 3};
+
+static const raftoral_field_rule filter_WorkflowTypeFilter_fields[2] = {
+    [1] = {.name = "name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type filter_WorkflowTypeFilter = {"temporal.api.filter.v1.WorkflowTypeFilter", filter_WorkflowTypeFilter_fields, 2};
+
 static const raftoral_field_rule namespace_NamespaceFilter_fields[2] = {
     [1] = {.name = "include_deleted", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
@@ -1021,6 +1051,11 @@ static const raftoral_field_rule workflowservice_GetClusterInfoRequest_fields[1]
 };
 static const raftoral_message_type workflowservice_GetClusterInfoRequest = {"temporal.api.workflowservice.v1.GetClusterInfoRequest", workflowservice_GetClusterInfoRequest_fields, 1};
 
+static const raftoral_field_rule workflowservice_GetSearchAttributesRequest_fields[1] = {
+    {0},
+};
+static const raftoral_message_type workflowservice_GetSearchAttributesRequest = {"temporal.api.workflowservice.v1.GetSearchAttributesRequest", workflowservice_GetSearchAttributesRequest_fields, 1};
+
 static const raftoral_field_rule workflowservice_GetSystemInfoRequest_fields[1] = {
     {0},
 };
@@ -1045,12 +1080,33 @@ static const raftoral_field_rule workflowservice_GetWorkflowExecutionHistoryReve
 };
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest = {"temporal.api.workflowservice.v1.GetWorkflowExecutionHistoryReverseRequest", workflowservice_GetWorkflowExecutionHistoryReverseRequest_fields, 5};
 
+static const raftoral_field_rule workflowservice_ListClosedWorkflowExecutionsRequest_fields[8] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "maximum_page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "start_time_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_StartTimeFilter},
+    [5] = {.name = "execution_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_WorkflowExecutionFilter},
+    [6] = {.name = "type_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_WorkflowTypeFilter},
+    [7] = {.name = "status_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_StatusFilter},
+};
+static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest", workflowservice_ListClosedWorkflowExecutionsRequest_fields, 8};
+
 static const raftoral_field_rule workflowservice_ListNamespacesRequest_fields[4] = {
     [1] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [2] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
     [3] = {.name = "namespace_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_NamespaceFilter},
 };
 static const raftoral_message_type workflowservice_ListNamespacesRequest = {"temporal.api.workflowservice.v1.ListNamespacesRequest", workflowservice_ListNamespacesRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_ListOpenWorkflowExecutionsRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "maximum_page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "start_time_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_StartTimeFilter},
+    [5] = {.name = "execution_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_WorkflowExecutionFilter},
+    [6] = {.name = "type_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_WorkflowTypeFilter},
+};
+static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest", workflowservice_ListOpenWorkflowExecutionsRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_ListWorkersRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1370,6 +1426,14 @@ static const raftoral_field_rule workflowservice_RespondWorkflowTaskFailedReques
 };
 static const raftoral_message_type workflowservice_RespondWorkflowTaskFailedRequest = {"temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest", workflowservice_RespondWorkflowTaskFailedRequest_fields, 12};
 
+static const raftoral_field_rule workflowservice_ScanWorkflowExecutionsRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest", workflowservice_ScanWorkflowExecutionsRequest_fields, 5};
+
 static const raftoral_field_rule workflowservice_ShutdownWorkerRequest_fields[9] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "sticky_task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1598,7 +1662,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/GetClusterInfo", &workflowservice_GetClusterInfoRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetCurrentDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetDeploymentReachability", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes", NULL, "older list calls"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes", &workflowservice_GetSearchAttributesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo", &workflowservice_GetSystemInfoRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerBuildIdCompatibility", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerTaskReachability", NULL, "worker versioning"},
@@ -1608,11 +1672,11 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "archival"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", NULL, "batch jobs"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", NULL, "older list calls"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", NULL, "older list calls"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", NULL, "schedules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", NULL, "schedules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions", NULL, "partitions of task queues"},
@@ -1654,7 +1718,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted", &workflowservice_RespondQueryTaskCompletedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskCompleted", &workflowservice_RespondWorkflowTaskCompletedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskFailed", &workflowservice_RespondWorkflowTaskFailedRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions", NULL, "older list calls"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions", &workflowservice_ScanWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SetCurrentDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentCurrentVersion", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentManager", NULL, "worker versioning"},

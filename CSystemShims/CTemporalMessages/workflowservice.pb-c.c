@@ -2197,6 +2197,372 @@ void   temporal__api__workflowservice__v1__list_workflow_executions_response__fr
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__list_open_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__list_open_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__list_closed_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__list_closed_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__scan_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__scan_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__scan_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__scan_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__scan_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__scan_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__get_search_attributes_request__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *
+       temporal__api__workflowservice__v1__get_search_attributes_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_search_attributes_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__get_search_attributes_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_RESPONSE__KEYS_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__get_search_attributes_response__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *
+       temporal__api__workflowservice__v1__get_search_attributes_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__get_search_attributes_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__get_search_attributes_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__count_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest         *message)
 {
@@ -8791,6 +9157,562 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workfl
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_workflow_executions_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_request__field_descriptors[6] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "maximum_page_size",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, maximum_page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_time_filter",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, start_time_filter),
+    &temporal__api__filter__v1__start_time_filter__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_filter",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, filters_case),
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, execution_filter),
+    &temporal__api__filter__v1__workflow_execution_filter__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "type_filter",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, filters_case),
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest, type_filter),
+    &temporal__api__filter__v1__workflow_type_filter__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_open_workflow_executions_request__field_indices_by_name[] = {
+  4,   /* field[4] = execution_filter */
+  1,   /* field[1] = maximum_page_size */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = next_page_token */
+  3,   /* field[3] = start_time_filter */
+  5,   /* field[5] = type_filter */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_open_workflow_executions_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest",
+  "ListOpenWorkflowExecutionsRequest",
+  "Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest),
+  6,
+  temporal__api__workflowservice__v1__list_open_workflow_executions_request__field_descriptors,
+  temporal__api__workflowservice__v1__list_open_workflow_executions_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_open_workflow_executions_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_open_workflow_executions_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_response__field_descriptors[2] =
+{
+  {
+    "executions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse, n_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse, executions),
+    &temporal__api__workflow__v1__workflow_execution_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_open_workflow_executions_response__field_indices_by_name[] = {
+  0,   /* field[0] = executions */
+  1,   /* field[1] = next_page_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_open_workflow_executions_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsResponse",
+  "ListOpenWorkflowExecutionsResponse",
+  "Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse),
+  2,
+  temporal__api__workflowservice__v1__list_open_workflow_executions_response__field_descriptors,
+  temporal__api__workflowservice__v1__list_open_workflow_executions_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_open_workflow_executions_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_open_workflow_executions_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "maximum_page_size",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, maximum_page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_time_filter",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, start_time_filter),
+    &temporal__api__filter__v1__start_time_filter__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_filter",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, filters_case),
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, execution_filter),
+    &temporal__api__filter__v1__workflow_execution_filter__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "type_filter",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, filters_case),
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, type_filter),
+    &temporal__api__filter__v1__workflow_type_filter__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status_filter",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, filters_case),
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest, status_filter),
+    &temporal__api__filter__v1__status_filter__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_closed_workflow_executions_request__field_indices_by_name[] = {
+  4,   /* field[4] = execution_filter */
+  1,   /* field[1] = maximum_page_size */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = next_page_token */
+  3,   /* field[3] = start_time_filter */
+  6,   /* field[6] = status_filter */
+  5,   /* field[5] = type_filter */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_closed_workflow_executions_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest",
+  "ListClosedWorkflowExecutionsRequest",
+  "Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest),
+  7,
+  temporal__api__workflowservice__v1__list_closed_workflow_executions_request__field_descriptors,
+  temporal__api__workflowservice__v1__list_closed_workflow_executions_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_closed_workflow_executions_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_response__field_descriptors[2] =
+{
+  {
+    "executions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse, n_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse, executions),
+    &temporal__api__workflow__v1__workflow_execution_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_closed_workflow_executions_response__field_indices_by_name[] = {
+  0,   /* field[0] = executions */
+  1,   /* field[1] = next_page_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_closed_workflow_executions_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsResponse",
+  "ListClosedWorkflowExecutionsResponse",
+  "Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse),
+  2,
+  temporal__api__workflowservice__v1__list_closed_workflow_executions_response__field_descriptors,
+  temporal__api__workflowservice__v1__list_closed_workflow_executions_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_closed_workflow_executions_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "page_size",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest, page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__scan_workflow_executions_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = next_page_token */
+  1,   /* field[1] = page_size */
+  3,   /* field[3] = query */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__scan_workflow_executions_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest",
+  "ScanWorkflowExecutionsRequest",
+  "Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest),
+  4,
+  temporal__api__workflowservice__v1__scan_workflow_executions_request__field_descriptors,
+  temporal__api__workflowservice__v1__scan_workflow_executions_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__scan_workflow_executions_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__scan_workflow_executions_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_response__field_descriptors[2] =
+{
+  {
+    "executions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse, n_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse, executions),
+    &temporal__api__workflow__v1__workflow_execution_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__scan_workflow_executions_response__field_indices_by_name[] = {
+  0,   /* field[0] = executions */
+  1,   /* field[1] = next_page_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__scan_workflow_executions_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ScanWorkflowExecutionsResponse",
+  "ScanWorkflowExecutionsResponse",
+  "Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse),
+  2,
+  temporal__api__workflowservice__v1__scan_workflow_executions_response__field_descriptors,
+  temporal__api__workflowservice__v1__scan_workflow_executions_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__scan_workflow_executions_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__scan_workflow_executions_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__get_search_attributes_request__field_descriptors NULL
+#define temporal__api__workflowservice__v1__get_search_attributes_request__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__get_search_attributes_request__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.GetSearchAttributesRequest",
+  "GetSearchAttributesRequest",
+  "Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest),
+  0,
+  temporal__api__workflowservice__v1__get_search_attributes_request__field_descriptors,
+  temporal__api__workflowservice__v1__get_search_attributes_request__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__get_search_attributes_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_search_attributes_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry, value),
+    &temporal__api__enums__v1__indexed_value_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.GetSearchAttributesResponse.KeysEntry",
+  "KeysEntry",
+  "Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry),
+  2,
+  temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__field_descriptors,
+  temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__field_descriptors[1] =
+{
+  {
+    "keys",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse, n_keys),
+    offsetof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse, keys),
+    &temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__get_search_attributes_response__field_indices_by_name[] = {
+  0,   /* field[0] = keys */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__get_search_attributes_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.GetSearchAttributesResponse",
+  "GetSearchAttributesResponse",
+  "Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse),
+  1,
+  temporal__api__workflowservice__v1__get_search_attributes_response__field_descriptors,
+  temporal__api__workflowservice__v1__get_search_attributes_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__get_search_attributes_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_search_attributes_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__count_workflow_executions_request__field_descriptors[2] =
 {
   {
@@ -12370,7 +13292,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[47] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[51] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -12396,6 +13318,10 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "SignalWorkflowExecution", &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor },
   { "TerminateWorkflowExecution", &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor },
   { "ListWorkflowExecutions", &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor },
+  { "ListOpenWorkflowExecutions", &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor },
+  { "ListClosedWorkflowExecutions", &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor },
+  { "ScanWorkflowExecutions", &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor },
+  { "GetSearchAttributes", &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor, &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor },
   { "CountWorkflowExecutions", &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor },
   { "RespondQueryTaskCompleted", &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor },
   { "ResetStickyTaskQueue", &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor, &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor },
@@ -12421,53 +13347,57 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  42,        /* CountWorkers */
-  24,        /* CountWorkflowExecutions */
+  46,        /* CountWorkers */
+  28,        /* CountWorkflowExecutions */
   2,        /* DescribeNamespace */
-  33,        /* DescribeTaskQueue */
-  30,        /* DescribeWorker */
-  32,        /* DescribeWorkflowExecution */
-  36,        /* ExecuteMultiOperation */
+  37,        /* DescribeTaskQueue */
+  34,        /* DescribeWorker */
+  36,        /* DescribeWorkflowExecution */
+  40,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
+  27,        /* GetSearchAttributes */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
+  25,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
-  29,        /* ListWorkers */
+  24,        /* ListOpenWorkflowExecutions */
+  33,        /* ListWorkers */
   23,        /* ListWorkflowExecutions */
-  43,        /* PauseActivity */
-  38,        /* PauseActivityExecution */
+  47,        /* PauseActivity */
+  42,        /* PauseActivityExecution */
   11,        /* PollActivityTaskQueue */
-  35,        /* PollWorkflowExecutionUpdate */
+  39,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  31,        /* QueryWorkflow */
+  35,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
-  28,        /* RecordWorkerHeartbeat */
+  32,        /* RecordWorkerHeartbeat */
   20,        /* RequestCancelWorkflowExecution */
-  45,        /* ResetActivity */
-  40,        /* ResetActivityExecution */
-  26,        /* ResetStickyTaskQueue */
-  37,        /* ResetWorkflowExecution */
+  49,        /* ResetActivity */
+  44,        /* ResetActivityExecution */
+  30,        /* ResetStickyTaskQueue */
+  41,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
   15,        /* RespondActivityTaskCompletedById */
   16,        /* RespondActivityTaskFailed */
   17,        /* RespondActivityTaskFailedById */
-  25,        /* RespondQueryTaskCompleted */
+  29,        /* RespondQueryTaskCompleted */
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
-  27,        /* ShutdownWorker */
+  26,        /* ScanWorkflowExecutions */
+  31,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
   4,        /* StartWorkflowExecution */
   22,        /* TerminateWorkflowExecution */
-  44,        /* UnpauseActivity */
-  39,        /* UnpauseActivityExecution */
-  41,        /* UpdateActivityExecutionOptions */
-  46,        /* UpdateActivityOptions */
-  34         /* UpdateWorkflowExecution */
+  48,        /* UnpauseActivity */
+  43,        /* UnpauseActivityExecution */
+  45,        /* UpdateActivityExecutionOptions */
+  50,        /* UpdateActivityOptions */
+  38         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -12476,7 +13406,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  47,
+  51,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -12672,13 +13602,45 @@ void temporal__api__workflowservice__v1__workflow_service__list_workflow_executi
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 23, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__list_open_workflow_executions(ProtobufCService *service,
+                                                                                         const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *input,
+                                                                                         Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse_Closure closure,
+                                                                                         void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 24, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_closed_workflow_executions(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse_Closure closure,
+                                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 25, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__scan_workflow_executions(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__get_search_attributes(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__count_workflow_executions(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                                                                      Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 24, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__respond_query_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
@@ -12686,7 +13648,7 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 25, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
@@ -12694,7 +13656,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_que
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
@@ -12702,7 +13664,7 @@ void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
@@ -12710,7 +13672,7 @@ void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbe
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
                                                                         const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
@@ -12718,7 +13680,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_workers(Protobuf
                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
@@ -12726,7 +13688,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -12734,7 +13696,7 @@ void temporal__api__workflowservice__v1__workflow_service__query_workflow(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -12742,7 +13704,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -12750,7 +13712,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -12758,7 +13720,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -12766,7 +13728,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -12774,7 +13736,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -12782,7 +13744,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -12790,7 +13752,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -12798,7 +13760,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -12806,7 +13768,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -12814,7 +13776,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -12822,7 +13784,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -12830,7 +13792,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -12838,7 +13800,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -12846,7 +13808,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -12854,7 +13816,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

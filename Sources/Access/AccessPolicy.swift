@@ -154,7 +154,7 @@ enum AccessRequirement: Equatable {
         }
     }
 
-    private static let reading = ["Get", "Describe", "List", "Watch", "Query", "Count"]
+    private static let reading = ["Get", "Describe", "List", "Watch", "Query", "Count", "Scan"]
 
     private static func isOfWorkers(_ method: Substring) -> Bool {
         // Clients poll, too: for the end of an update, for example.

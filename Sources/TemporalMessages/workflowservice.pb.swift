@@ -2414,6 +2414,386 @@ extension Temporal.ListWorkflowExecutionsResponse: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct ListOpenWorkflowExecutionsRequest: ComparedByEncoding {
+        public var namespace: String
+        public var maximumPageSize: Int32
+        public var nextPageToken: [UInt8]
+        public var startTimeFilter: Temporal.StartTimeFilter?
+        public var filters: Filters?
+
+        public init(namespace: String = "", maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], startTimeFilter: Temporal.StartTimeFilter? = nil, filters: Filters? = nil) {
+            self.namespace = namespace
+            self.maximumPageSize = maximumPageSize
+            self.nextPageToken = nextPageToken
+            self.startTimeFilter = startTimeFilter
+            self.filters = filters
+        }
+    }
+}
+
+extension Temporal.ListOpenWorkflowExecutionsRequest {
+    public enum Filters: Equatable, Sendable {
+        case executionFilter(Temporal.WorkflowExecutionFilter)
+        case typeFilter(Temporal.WorkflowTypeFilter)
+    }
+}
+
+extension Temporal.ListOpenWorkflowExecutionsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_open_workflow_executions_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_open_workflow_executions_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest.namespace"),
+            maximumPageSize: raw.pointee.maximum_page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            startTimeFilter: try FieldReader.message(raw.pointee.start_time_filter),
+            filters: try Filters.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.maximum_page_size = self.maximumPageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.start_time_filter = writer.message(self.startTimeFilter)
+        self.filters?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.ListOpenWorkflowExecutionsRequest.Filters {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.ListOpenWorkflowExecutionsRequest.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.filters_case.rawValue {
+        case 5: .executionFilter(try FieldReader.present(raw.pointee.execution_filter, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest.execution_filter"))
+        case 6: .typeFilter(try FieldReader.present(raw.pointee.type_filter, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest.type_filter"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.ListOpenWorkflowExecutionsRequest.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .executionFilter(let value):
+            raw.pointee.filters_case.rawValue = 5
+            raw.pointee.execution_filter = writer.present(value)
+        case .typeFilter(let value):
+            raw.pointee.filters_case.rawValue = 6
+            raw.pointee.type_filter = writer.present(value)
+        }
+    }
+}
+
+extension Temporal {
+    public struct ListOpenWorkflowExecutionsResponse: ComparedByEncoding {
+        public var executions: [Temporal.WorkflowExecutionInfo]
+        public var nextPageToken: [UInt8]
+
+        public init(executions: [Temporal.WorkflowExecutionInfo] = [], nextPageToken: [UInt8] = []) {
+            self.executions = executions
+            self.nextPageToken = nextPageToken
+        }
+    }
+}
+
+extension Temporal.ListOpenWorkflowExecutionsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_open_workflow_executions_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_open_workflow_executions_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsResponse.executions") },
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_executions = self.executions.count
+        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    }
+}
+
+extension Temporal {
+    public struct ListClosedWorkflowExecutionsRequest: ComparedByEncoding {
+        public var namespace: String
+        public var maximumPageSize: Int32
+        public var nextPageToken: [UInt8]
+        public var startTimeFilter: Temporal.StartTimeFilter?
+        public var filters: Filters?
+
+        public init(namespace: String = "", maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], startTimeFilter: Temporal.StartTimeFilter? = nil, filters: Filters? = nil) {
+            self.namespace = namespace
+            self.maximumPageSize = maximumPageSize
+            self.nextPageToken = nextPageToken
+            self.startTimeFilter = startTimeFilter
+            self.filters = filters
+        }
+    }
+}
+
+extension Temporal.ListClosedWorkflowExecutionsRequest {
+    public enum Filters: Equatable, Sendable {
+        case executionFilter(Temporal.WorkflowExecutionFilter)
+        case typeFilter(Temporal.WorkflowTypeFilter)
+        case statusFilter(Temporal.StatusFilter)
+    }
+}
+
+extension Temporal.ListClosedWorkflowExecutionsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_closed_workflow_executions_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.namespace"),
+            maximumPageSize: raw.pointee.maximum_page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            startTimeFilter: try FieldReader.message(raw.pointee.start_time_filter),
+            filters: try Filters.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.maximum_page_size = self.maximumPageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.start_time_filter = writer.message(self.startTimeFilter)
+        self.filters?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.ListClosedWorkflowExecutionsRequest.Filters {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.ListClosedWorkflowExecutionsRequest.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.filters_case.rawValue {
+        case 5: .executionFilter(try FieldReader.present(raw.pointee.execution_filter, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.execution_filter"))
+        case 6: .typeFilter(try FieldReader.present(raw.pointee.type_filter, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.type_filter"))
+        case 7: .statusFilter(try FieldReader.present(raw.pointee.status_filter, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.status_filter"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.ListClosedWorkflowExecutionsRequest.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .executionFilter(let value):
+            raw.pointee.filters_case.rawValue = 5
+            raw.pointee.execution_filter = writer.present(value)
+        case .typeFilter(let value):
+            raw.pointee.filters_case.rawValue = 6
+            raw.pointee.type_filter = writer.present(value)
+        case .statusFilter(let value):
+            raw.pointee.filters_case.rawValue = 7
+            raw.pointee.status_filter = writer.present(value)
+        }
+    }
+}
+
+extension Temporal {
+    public struct ListClosedWorkflowExecutionsResponse: ComparedByEncoding {
+        public var executions: [Temporal.WorkflowExecutionInfo]
+        public var nextPageToken: [UInt8]
+
+        public init(executions: [Temporal.WorkflowExecutionInfo] = [], nextPageToken: [UInt8] = []) {
+            self.executions = executions
+            self.nextPageToken = nextPageToken
+        }
+    }
+}
+
+extension Temporal.ListClosedWorkflowExecutionsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_closed_workflow_executions_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsResponse.executions") },
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_executions = self.executions.count
+        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    }
+}
+
+extension Temporal {
+    public struct ScanWorkflowExecutionsRequest: ComparedByEncoding {
+        public var namespace: String
+        public var pageSize: Int32
+        public var nextPageToken: [UInt8]
+        public var query: String
+
+        public init(namespace: String = "", pageSize: Int32 = 0, nextPageToken: [UInt8] = [], query: String = "") {
+            self.namespace = namespace
+            self.pageSize = pageSize
+            self.nextPageToken = nextPageToken
+            self.query = query
+        }
+    }
+}
+
+extension Temporal.ScanWorkflowExecutionsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__scan_workflow_executions_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__scan_workflow_executions_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest.namespace"),
+            pageSize: raw.pointee.page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest.query"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.page_size = self.pageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.query = writer.text(self.query)
+    }
+}
+
+extension Temporal {
+    public struct ScanWorkflowExecutionsResponse: ComparedByEncoding {
+        public var executions: [Temporal.WorkflowExecutionInfo]
+        public var nextPageToken: [UInt8]
+
+        public init(executions: [Temporal.WorkflowExecutionInfo] = [], nextPageToken: [UInt8] = []) {
+            self.executions = executions
+            self.nextPageToken = nextPageToken
+        }
+    }
+}
+
+extension Temporal.ScanWorkflowExecutionsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__scan_workflow_executions_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ScanWorkflowExecutionsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__scan_workflow_executions_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ScanWorkflowExecutionsResponse.executions") },
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_executions = self.executions.count
+        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    }
+}
+
+extension Temporal {
+    public struct GetSearchAttributesRequest: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.GetSearchAttributesRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__get_search_attributes_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.GetSearchAttributesRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__get_search_attributes_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct GetSearchAttributesResponse: ComparedByEncoding {
+        public var keys: [String: Temporal.IndexedValueType]
+
+        public init(keys: [String: Temporal.IndexedValueType] = [:]) {
+            self.keys = keys
+        }
+    }
+}
+
+extension Temporal.GetSearchAttributesResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__get_search_attributes_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.GetSearchAttributesResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__get_search_attributes_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            keys: try FieldReader.map(raw.pointee.n_keys, raw.pointee.keys) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.GetSearchAttributesResponse.keys"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_keys = self.keys.count
+        raw.pointee.keys = writer.map(self.keys, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
+    }
+}
+
+extension Temporal {
     public struct CountWorkflowExecutionsRequest: ComparedByEncoding {
         public var namespace: String
         public var query: String
@@ -4709,6 +5089,10 @@ public enum TemporalWorkflowServicePath {
     public static let signalWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution"
     public static let terminateWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution"
     public static let listWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions"
+    public static let listOpenWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions"
+    public static let listClosedWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions"
+    public static let scanWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions"
+    public static let getSearchAttributes = "/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes"
     public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
     public static let respondQueryTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted"
     public static let resetStickyTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/ResetStickyTaskQueue"

@@ -109,6 +109,7 @@ final class AccessTests: XCTestCase {
         XCTAssertFalse(may("wim", "ResetWorkflowExecution"))
         XCTAssertFalse(may("wim", "StartWorkflowExecution"))
         XCTAssertTrue(may("ada", "ListWorkflowExecutions"))
+        XCTAssertTrue(may("ada", "ScanWorkflowExecutions"))
         XCTAssertTrue(may("eve", "PollActivityExecution"))
         XCTAssertTrue(may("wim", "FetchWorkerConfig"))
         XCTAssertFalse(may("ada", "PollWorkflowTaskQueue"))

@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "command.pb-c.h"
 #include "common.pb-c.h"
 #include "enums.pb-c.h"
+#include "filter.pb-c.h"
 #include "namespace.pb-c.h"
 #include "protocol.pb-c.h"
 #include "query.pb-c.h"
@@ -80,6 +81,15 @@ typedef struct Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionReq
 typedef struct Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse;
+typedef struct Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest;
+typedef struct Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse;
+typedef struct Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry;
 typedef struct Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest;
 typedef struct Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse;
 typedef struct Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse__AggregationGroup;
@@ -906,6 +916,138 @@ struct  Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_WORKFLOW_EXECUTIONS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor) \
     , 0,NULL, {0,NULL} }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__FILTERS_EXECUTION_FILTER = 5,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__FILTERS_TYPE_FILTER = 6
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__CASE)
+} Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest__FiltersCase;
+
+struct  Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  int32_t maximum_page_size;
+  ProtobufCBinaryData next_page_token;
+  Temporal__Api__Filter__V1__StartTimeFilter *start_time_filter;
+  Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest__FiltersCase filters_case;
+  union {
+    Temporal__Api__Filter__V1__WorkflowExecutionFilter *execution_filter;
+    Temporal__Api__Filter__V1__WorkflowTypeFilter *type_filter;
+  };
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse
+{
+  ProtobufCMessage base;
+  size_t n_executions;
+  Temporal__Api__Workflow__V1__WorkflowExecutionInfo **executions;
+  ProtobufCBinaryData next_page_token;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_OPEN_WORKFLOW_EXECUTIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor) \
+    , 0,NULL, {0,NULL} }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS_EXECUTION_FILTER = 5,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS_TYPE_FILTER = 6,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS_STATUS_FILTER = 7
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__CASE)
+} Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest__FiltersCase;
+
+struct  Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  int32_t maximum_page_size;
+  ProtobufCBinaryData next_page_token;
+  Temporal__Api__Filter__V1__StartTimeFilter *start_time_filter;
+  Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest__FiltersCase filters_case;
+  union {
+    Temporal__Api__Filter__V1__WorkflowExecutionFilter *execution_filter;
+    Temporal__Api__Filter__V1__WorkflowTypeFilter *type_filter;
+    Temporal__Api__Filter__V1__StatusFilter *status_filter;
+  };
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_REQUEST__FILTERS__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse
+{
+  ProtobufCMessage base;
+  size_t n_executions;
+  Temporal__Api__Workflow__V1__WorkflowExecutionInfo **executions;
+  ProtobufCBinaryData next_page_token;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_CLOSED_WORKFLOW_EXECUTIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor) \
+    , 0,NULL, {0,NULL} }
+
+
+struct  Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  int32_t page_size;
+  ProtobufCBinaryData next_page_token;
+  char *query;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse
+{
+  ProtobufCMessage base;
+  size_t n_executions;
+  Temporal__Api__Workflow__V1__WorkflowExecutionInfo **executions;
+  ProtobufCBinaryData next_page_token;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__SCAN_WORKFLOW_EXECUTIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor) \
+    , 0,NULL, {0,NULL} }
+
+
+struct  Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_search_attributes_request__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Temporal__Api__Enums__V1__IndexedValueType value;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_RESPONSE__KEYS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__INDEXED_VALUE_TYPE__INDEXED_VALUE_TYPE_UNSPECIFIED }
+
+
+struct  Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse
+{
+  ProtobufCMessage base;
+  size_t n_keys;
+  Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry **keys;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_SEARCH_ATTRIBUTES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_search_attributes_response__descriptor) \
+    , 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest
@@ -2561,6 +2703,161 @@ Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *
 void   temporal__api__workflowservice__v1__list_workflow_executions_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest methods */
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest         *message);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__list_open_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse methods */
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse         *message);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_open_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__list_open_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_open_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest methods */
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest         *message);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__list_closed_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse methods */
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse         *message);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_closed_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__list_closed_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_closed_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest methods */
+void   temporal__api__workflowservice__v1__scan_workflow_executions_request__init
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest         *message);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *
+       temporal__api__workflowservice__v1__scan_workflow_executions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__scan_workflow_executions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse methods */
+void   temporal__api__workflowservice__v1__scan_workflow_executions_response__init
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse         *message);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__scan_workflow_executions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *
+       temporal__api__workflowservice__v1__scan_workflow_executions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__scan_workflow_executions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest methods */
+void   temporal__api__workflowservice__v1__get_search_attributes_request__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest         *message);
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message);
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__get_search_attributes_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *
+       temporal__api__workflowservice__v1__get_search_attributes_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__get_search_attributes_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry methods */
+void   temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry         *message);
+/* Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse methods */
+void   temporal__api__workflowservice__v1__get_search_attributes_response__init
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse         *message);
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message);
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__get_search_attributes_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *
+       temporal__api__workflowservice__v1__get_search_attributes_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__get_search_attributes_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__count_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest         *message);
@@ -3614,6 +3911,33 @@ typedef void (*Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest
 typedef void (*Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry_Closure)
+                 (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse__KeysEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *message,
                   void *closure_data);
@@ -3873,6 +4197,22 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                    const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *input,
                                    Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure closure,
                                    void *closure_data);
+  void (*list_open_workflow_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                        const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *input,
+                                        Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse_Closure closure,
+                                        void *closure_data);
+  void (*list_closed_workflow_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                          const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *input,
+                                          Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse_Closure closure,
+                                          void *closure_data);
+  void (*scan_workflow_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *input,
+                                   Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse_Closure closure,
+                                   void *closure_data);
+  void (*get_search_attributes)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *input,
+                                Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse_Closure closure,
+                                void *closure_data);
   void (*count_workflow_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                     const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                     Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
@@ -3997,6 +4337,10 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## signal_workflow_execution,\
       function_prefix__ ## terminate_workflow_execution,\
       function_prefix__ ## list_workflow_executions,\
+      function_prefix__ ## list_open_workflow_executions,\
+      function_prefix__ ## list_closed_workflow_executions,\
+      function_prefix__ ## scan_workflow_executions,\
+      function_prefix__ ## get_search_attributes,\
       function_prefix__ ## count_workflow_executions,\
       function_prefix__ ## respond_query_task_completed,\
       function_prefix__ ## reset_sticky_task_queue,\
@@ -4116,6 +4460,22 @@ void temporal__api__workflowservice__v1__workflow_service__list_workflow_executi
                                                                                     const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *input,
                                                                                     Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure closure,
                                                                                     void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_open_workflow_executions(ProtobufCService *service,
+                                                                                         const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *input,
+                                                                                         Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsResponse_Closure closure,
+                                                                                         void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_closed_workflow_executions(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsResponse_Closure closure,
+                                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__scan_workflow_executions(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__get_search_attributes(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__GetSearchAttributesResponse_Closure closure,
+                                                                                 void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__count_workflow_executions(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                                                                      Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
@@ -4264,6 +4624,15 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__term
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_workflow_executions_response__aggregation_group__descriptor;

@@ -16,11 +16,22 @@ extension TemporalService {
 
     func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest) {
         guard check(request.namespace, call), let filter = filter(request.query, call) else { return }
-        let limit = request.pageSize > 0 ? min(Int(request.pageSize), Self.pageSizeMax) : Self.pageSizeMax
-        let position = try? HistoryPosition(decoding: request.nextPageToken)
+        list(call, pageSize: request.pageSize, token: request.nextPageToken) { filter.matches($0) }
+    }
+
+    /// Answers with one page of the runs that match. The responses of all list calls have the same fields.
+    func list(
+        _ call: any ServiceCall, pageSize: Int32, token: [UInt8],
+        where matches: @escaping (Temporal.WorkflowExecutionInfo) -> Bool
+    ) {
+        let limit = pageSize > 0 ? min(Int(pageSize), Self.pageSizeMax) : Self.pageSizeMax
+        let position = token.isEmpty ? nil : (try? HistoryPosition(decoding: token))?.run
+        guard token == position.map({ HistoryPosition(run: $0).encoded() }) ?? [] else {
+            return call.fail(
+                .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
+        }
         read(for: call) { machine in
-            let runs = NewestRuns(
-                machine, group.workflowMachine, below: request.nextPageToken.isEmpty ? nil : position?.run)
+            let runs = NewestRuns(machine, group.workflowMachine, below: position)
             var found: [Temporal.WorkflowExecutionInfo] = []
             var (visitedCount, byteCount) = (0, 0)
             func respond(next: LogIndex?) {
@@ -30,7 +41,7 @@ extension TemporalService {
             }
             visit(runs, call) { run in
                 let info = run.info
-                if filter.matches(info) {
+                if matches(info) {
                     found.append(info)
                     byteCount += info.encoded().count
                 }

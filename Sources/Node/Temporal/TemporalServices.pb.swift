@@ -30,6 +30,10 @@ protocol TemporalWorkflowServiceHandler {
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest)
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest)
     func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest)
+    func listOpenWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListOpenWorkflowExecutionsRequest)
+    func listClosedWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListClosedWorkflowExecutionsRequest)
+    func scanWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ScanWorkflowExecutionsRequest)
+    func getSearchAttributes(_ call: any ServiceCall, _ request: Temporal.GetSearchAttributesRequest)
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest)
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest)
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest)
@@ -81,6 +85,10 @@ extension TemporalWorkflowServiceHandler {
         server.unary(TemporalWorkflowServicePath.signalWorkflowExecution, Temporal.SignalWorkflowExecutionRequest.self) { self.signalWorkflowExecution($0, $1) }
         server.unary(TemporalWorkflowServicePath.terminateWorkflowExecution, Temporal.TerminateWorkflowExecutionRequest.self) { self.terminateWorkflowExecution($0, $1) }
         server.unary(TemporalWorkflowServicePath.listWorkflowExecutions, Temporal.ListWorkflowExecutionsRequest.self) { self.listWorkflowExecutions($0, $1) }
+        server.unary(TemporalWorkflowServicePath.listOpenWorkflowExecutions, Temporal.ListOpenWorkflowExecutionsRequest.self) { self.listOpenWorkflowExecutions($0, $1) }
+        server.unary(TemporalWorkflowServicePath.listClosedWorkflowExecutions, Temporal.ListClosedWorkflowExecutionsRequest.self) { self.listClosedWorkflowExecutions($0, $1) }
+        server.unary(TemporalWorkflowServicePath.scanWorkflowExecutions, Temporal.ScanWorkflowExecutionsRequest.self) { self.scanWorkflowExecutions($0, $1) }
+        server.unary(TemporalWorkflowServicePath.getSearchAttributes, Temporal.GetSearchAttributesRequest.self) { self.getSearchAttributes($0, $1) }
         server.unary(TemporalWorkflowServicePath.countWorkflowExecutions, Temporal.CountWorkflowExecutionsRequest.self) { self.countWorkflowExecutions($0, $1) }
         server.unary(TemporalWorkflowServicePath.respondQueryTaskCompleted, Temporal.RespondQueryTaskCompletedRequest.self) { self.respondQueryTaskCompleted($0, $1) }
         server.unary(TemporalWorkflowServicePath.resetStickyTaskQueue, Temporal.ResetStickyTaskQueueRequest.self) { self.resetStickyTaskQueue($0, $1) }

@@ -79,12 +79,14 @@ private func decodeMessages(_ bytes: UnsafeRawBufferPointer) {
     for type in AllMessages.types { check(type, bytes) }
 }
 
-/// The bytes as the request of each call of Temporal's API.
+private let requestChecks: [RequestCheck] = PublicCall.all.compactMap { $0.check }
+
+/// A request of Temporal's API, for the call that its first byte chooses.
 private func checkRequest(_ bytes: UnsafeRawBufferPointer) {
-    for call in PublicCall.all {
-        guard let refusal = call.check?.refusal(of: bytes) else { continue }
-        precondition(refusal.reason.utf8.count <= GRPCStatus.messageByteCountMax, "the reason is not cut")
-    }
+    guard let first = bytes.first else { return }
+    let request = UnsafeRawBufferPointer(rebasing: bytes[1...])
+    guard let refusal = requestChecks[Int(first) % requestChecks.count].refusal(of: request) else { return }
+    precondition(refusal.reason.utf8.count <= GRPCStatus.messageByteCountMax, "the reason is not cut")
 }
 
 private func stepPeerMessage(_ bytes: UnsafeRawBufferPointer) {

@@ -277,6 +277,141 @@ void   raftoral__engine__former_run__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__former_run__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__raise_level__init
+                     (Raftoral__Engine__RaiseLevel         *message)
+{
+  static const Raftoral__Engine__RaiseLevel init_value = RAFTORAL__ENGINE__RAISE_LEVEL__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__raise_level__get_packed_size
+                     (const Raftoral__Engine__RaiseLevel *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__raise_level__pack
+                     (const Raftoral__Engine__RaiseLevel *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__raise_level__pack_to_buffer
+                     (const Raftoral__Engine__RaiseLevel *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RaiseLevel *
+       raftoral__engine__raise_level__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RaiseLevel *)
+     protobuf_c_message_unpack (&raftoral__engine__raise_level__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__raise_level__free_unpacked
+                     (Raftoral__Engine__RaiseLevel *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__raise_level__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__announce_query__init
+                     (Raftoral__Engine__AnnounceQuery         *message)
+{
+  static const Raftoral__Engine__AnnounceQuery init_value = RAFTORAL__ENGINE__ANNOUNCE_QUERY__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__announce_query__get_packed_size
+                     (const Raftoral__Engine__AnnounceQuery *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__announce_query__pack
+                     (const Raftoral__Engine__AnnounceQuery *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__announce_query__pack_to_buffer
+                     (const Raftoral__Engine__AnnounceQuery *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AnnounceQuery *
+       raftoral__engine__announce_query__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AnnounceQuery *)
+     protobuf_c_message_unpack (&raftoral__engine__announce_query__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__announce_query__free_unpacked
+                     (Raftoral__Engine__AnnounceQuery *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__announce_query__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__machine_state__init
+                     (Raftoral__Engine__MachineState         *message)
+{
+  static const Raftoral__Engine__MachineState init_value = RAFTORAL__ENGINE__MACHINE_STATE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__machine_state__get_packed_size
+                     (const Raftoral__Engine__MachineState *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__machine_state__pack
+                     (const Raftoral__Engine__MachineState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__machine_state__pack_to_buffer
+                     (const Raftoral__Engine__MachineState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__MachineState *
+       raftoral__engine__machine_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__MachineState *)
+     protobuf_c_message_unpack (&raftoral__engine__machine_state__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__machine_state__free_unpacked
+                     (Raftoral__Engine__MachineState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message)
 {
@@ -1543,6 +1678,51 @@ void   raftoral__engine__execution_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__attached_request__init
+                     (Raftoral__Engine__AttachedRequest         *message)
+{
+  static const Raftoral__Engine__AttachedRequest init_value = RAFTORAL__ENGINE__ATTACHED_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__attached_request__get_packed_size
+                     (const Raftoral__Engine__AttachedRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__attached_request__pack
+                     (const Raftoral__Engine__AttachedRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__attached_request__pack_to_buffer
+                     (const Raftoral__Engine__AttachedRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AttachedRequest *
+       raftoral__engine__attached_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AttachedRequest *)
+     protobuf_c_message_unpack (&raftoral__engine__attached_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__attached_request__free_unpacked
+                     (Raftoral__Engine__AttachedRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__attached_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__function_state__init
                      (Raftoral__Engine__FunctionState         *message)
 {
@@ -2038,7 +2218,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[24] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[26] =
 {
   {
     "start",
@@ -2328,17 +2508,43 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "raise_level",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, raise_level),
+    &raftoral__engine__raise_level__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "announce_query",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, announce_query),
+    &raftoral__engine__announce_query__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
   21,   /* field[21] = adopt_functions */
   12,   /* field[12] = advance */
+  25,   /* field[25] = announce_query */
   2,   /* field[2] = cancel */
   6,   /* field[6] = complete_workflow_task */
   10,   /* field[10] = end_activity */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   16,   /* field[16] = pause_activity */
+  24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
@@ -2358,7 +2564,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
 static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 24 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -2368,14 +2574,14 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  24,
+  26,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   1,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_token__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_token__field_descriptors[5] =
 {
   {
     "run",
@@ -2413,16 +2619,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_token__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "workflow_hash",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskToken, workflow_hash),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "check",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskToken, check),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__task_token__field_indices_by_name[] = {
+  4,   /* field[4] = check */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
   2,   /* field[2] = started_index */
+  3,   /* field[3] = workflow_hash */
 };
 static const ProtobufCIntRange raftoral__engine__task_token__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
 {
@@ -2432,7 +2664,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   "Raftoral__Engine__TaskToken",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskToken),
-  3,
+  5,
   raftoral__engine__task_token__field_descriptors,
   raftoral__engine__task_token__field_indices_by_name,
   1,  raftoral__engine__task_token__number_ranges,
@@ -2683,7 +2915,7 @@ const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor =
   (ProtobufCMessageInit) raftoral__engine__adopt_functions__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[7] =
 {
   {
     "known_index",
@@ -2757,8 +2989,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_joined",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FormerRun, is_joined),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
+  6,   /* field[6] = is_joined */
   0,   /* field[0] = known_index */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run */
@@ -2769,7 +3014,7 @@ static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__former_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
 {
@@ -2779,11 +3024,177 @@ const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
   "Raftoral__Engine__FormerRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FormerRun),
-  6,
+  7,
   raftoral__engine__former_run__field_descriptors,
   raftoral__engine__former_run__field_indices_by_name,
   1,  raftoral__engine__former_run__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__former_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__raise_level__field_descriptors[1] =
+{
+  {
+    "level",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RaiseLevel, level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__raise_level__field_indices_by_name[] = {
+  0,   /* field[0] = level */
+};
+static const ProtobufCIntRange raftoral__engine__raise_level__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RaiseLevel",
+  "RaiseLevel",
+  "Raftoral__Engine__RaiseLevel",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RaiseLevel),
+  1,
+  raftoral__engine__raise_level__field_descriptors,
+  raftoral__engine__raise_level__field_indices_by_name,
+  1,  raftoral__engine__raise_level__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__raise_level__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__announce_query__field_descriptors[3] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnnounceQuery, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnnounceQuery, query_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AnnounceQuery, query),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__announce_query__field_indices_by_name[] = {
+  2,   /* field[2] = query */
+  1,   /* field[1] = query_id */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__announce_query__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AnnounceQuery",
+  "AnnounceQuery",
+  "Raftoral__Engine__AnnounceQuery",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AnnounceQuery),
+  3,
+  raftoral__engine__announce_query__field_descriptors,
+  raftoral__engine__announce_query__field_indices_by_name,
+  1,  raftoral__engine__announce_query__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__announce_query__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[3] =
+{
+  {
+    "level",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keeps_functions",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, keeps_functions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "early_eviction_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, early_eviction_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
+  2,   /* field[2] = early_eviction_milliseconds */
+  1,   /* field[1] = keeps_functions */
+  0,   /* field[0] = level */
+};
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.MachineState",
+  "MachineState",
+  "Raftoral__Engine__MachineState",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__MachineState),
+  3,
+  raftoral__engine__machine_state__field_descriptors,
+  raftoral__engine__machine_state__field_indices_by_name,
+  1,  raftoral__engine__machine_state__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__machine_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[1] =
@@ -4318,7 +4729,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[32] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[44] =
 {
   {
     "run_id",
@@ -4704,9 +5115,155 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "signal_milliseconds",
+    33,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__ExecutionState, n_signal_milliseconds),
+    offsetof(Raftoral__Engine__ExecutionState, signal_milliseconds),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "inherited_signal_count",
+    34,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, inherited_signal_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "spoilt_task_count",
+    35,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, spoilt_task_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queried_index",
+    36,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, queried_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outbox_milliseconds",
+    37,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, outbox_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outbox_wait_milliseconds",
+    38,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, outbox_wait_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "overdraft_byte_count",
+    39,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, overdraft_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "overdraft_milliseconds",
+    40,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, overdraft_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attached_requests",
+    41,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_attached_requests),
+    offsetof(Raftoral__Engine__ExecutionState, attached_requests),
+    &raftoral__engine__attached_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "abandoned_activities",
+    42,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_abandoned_activities),
+    offsetof(Raftoral__Engine__ExecutionState, abandoned_activities),
+    &raftoral__engine__pending_activity__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_points",
+    43,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_reset_points),
+    offsetof(Raftoral__Engine__ExecutionState, reset_points),
+    &temporal__api__workflow__v1__reset_point_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_run_id",
+    44,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, reset_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
+  41,   /* field[41] = abandoned_activities */
   10,   /* field[10] = activities */
+  40,   /* field[40] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
   14,   /* field[14] = cancel_requested */
@@ -4721,17 +5278,27 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   15,   /* field[15] = first_task_milliseconds */
   31,   /* field[31] = function */
   30,   /* field[30] = history_byte_count */
+  33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
   8,   /* field[8] = next_attempt */
   23,   /* field[23] = outbox */
+  36,   /* field[36] = outbox_milliseconds */
+  37,   /* field[37] = outbox_wait_milliseconds */
+  38,   /* field[38] = overdraft_byte_count */
+  39,   /* field[39] = overdraft_milliseconds */
   20,   /* field[20] = parent */
   6,   /* field[6] = previous_started_event_id */
+  35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
+  42,   /* field[42] = reset_points */
   27,   /* field[27] = reset_request_id */
   26,   /* field[26] = reset_run */
+  43,   /* field[43] = reset_run_id */
   21,   /* field[21] = root */
   0,   /* field[0] = run_id */
+  32,   /* field[32] = signal_milliseconds */
   13,   /* field[13] = signal_request_ids */
+  34,   /* field[34] = spoilt_task_count */
   3,   /* field[3] = started_milliseconds */
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
@@ -4742,7 +5309,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 32 }
+  { 0, 44 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -4752,11 +5319,62 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  32,
+  44,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   1,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__attached_request__field_descriptors[2] =
+{
+  {
+    "request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AttachedRequest, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AttachedRequest, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__attached_request__field_indices_by_name[] = {
+  1,   /* field[1] = event_id */
+  0,   /* field[0] = request_id */
+};
+static const ProtobufCIntRange raftoral__engine__attached_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AttachedRequest",
+  "AttachedRequest",
+  "Raftoral__Engine__AttachedRequest",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AttachedRequest),
+  2,
+  raftoral__engine__attached_request__field_descriptors,
+  raftoral__engine__attached_request__field_indices_by_name,
+  1,  raftoral__engine__attached_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[6] =
@@ -5261,7 +5879,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor =
   (ProtobufCMessageInit) raftoral__engine__parent_closed__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[7] =
 {
   {
     "update_id",
@@ -5335,6 +5953,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "suspect",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowUpdate, suspect),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__workflow_update__field_indices_by_name[] = {
   3,   /* field[3] = accepted_event_id */
@@ -5342,12 +5972,13 @@ static const unsigned raftoral__engine__workflow_update__field_indices_by_name[]
   1,   /* field[1] = admitted_index */
   4,   /* field[4] = completed_event_id */
   2,   /* field[2] = request */
+  6,   /* field[6] = suspect */
   0,   /* field[0] = update_id */
 };
 static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
 {
@@ -5357,14 +5988,14 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   "Raftoral__Engine__WorkflowUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__WorkflowUpdate),
-  6,
+  7,
   raftoral__engine__workflow_update__field_descriptors,
   raftoral__engine__workflow_update__field_indices_by_name,
   1,  raftoral__engine__workflow_update__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[14] =
 {
   {
     "scheduled_event_id",
@@ -5522,6 +6153,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "token_check",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, token_check),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -5536,12 +6179,13 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   7,   /* field[7] = started_milliseconds */
   11,   /* field[11] = suggests_continue_as_new */
   5,   /* field[5] = task_queue */
+  13,   /* field[13] = token_check */
   1,   /* field[1] = transient */
 };
 static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor =
 {
@@ -5551,14 +6195,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   "Raftoral__Engine__PendingWorkflowTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingWorkflowTask),
-  13,
+  14,
   raftoral__engine__pending_workflow_task__field_descriptors,
   raftoral__engine__pending_workflow_task__field_indices_by_name,
   1,  raftoral__engine__pending_workflow_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[20] =
 {
   {
     "scheduled_event_id",
@@ -5776,6 +6420,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "token_check",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, token_check),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "option_byte_count",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, option_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -5788,6 +6456,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   11,   /* field[11] = heartbeat_milliseconds */
   8,   /* field[8] = identity */
   12,   /* field[12] = last_failure */
+  19,   /* field[19] = option_byte_count */
   15,   /* field[15] = pause */
   5,   /* field[5] = queued */
   9,   /* field[9] = request_id */
@@ -5796,11 +6465,12 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   3,   /* field[3] = scheduled_milliseconds */
   6,   /* field[6] = started_index */
   7,   /* field[7] = started_milliseconds */
+  18,   /* field[18] = token_check */
 };
 static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -5810,7 +6480,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  18,
+  20,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
   1,  raftoral__engine__pending_activity__number_ranges,

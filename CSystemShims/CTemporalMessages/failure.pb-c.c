@@ -187,7 +187,7 @@ void   temporal__api__failure__v1__server_failure_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field_descriptors[10] =
+static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field_descriptors[11] =
 {
   {
     "message",
@@ -298,6 +298,18 @@ static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "reset_workflow_failure_info",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Failure__V1__Failure, failure_info_case),
+    offsetof(Temporal__Api__Failure__V1__Failure, reset_workflow_failure_info),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "encoded_attributes",
     20,
     PROTOBUF_C_LABEL_NONE,
@@ -314,8 +326,9 @@ static const unsigned temporal__api__failure__v1__failure__field_indices_by_name
   4,   /* field[4] = application_failure_info */
   6,   /* field[6] = canceled_failure_info */
   3,   /* field[3] = cause */
-  9,   /* field[9] = encoded_attributes */
+  10,   /* field[10] = encoded_attributes */
   0,   /* field[0] = message */
+  9,   /* field[9] = reset_workflow_failure_info */
   8,   /* field[8] = server_failure_info */
   1,   /* field[1] = source */
   2,   /* field[2] = stack_trace */
@@ -325,8 +338,8 @@ static const unsigned temporal__api__failure__v1__failure__field_indices_by_name
 static const ProtobufCIntRange temporal__api__failure__v1__failure__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 20, 9 },
-  { 0, 10 }
+  { 20, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__descriptor =
 {
@@ -336,7 +349,7 @@ const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__descriptor
   "Temporal__Api__Failure__V1__Failure",
   "temporal.api.failure.v1",
   sizeof(Temporal__Api__Failure__V1__Failure),
-  10,
+  11,
   temporal__api__failure__v1__failure__field_descriptors,
   temporal__api__failure__v1__failure__field_indices_by_name,
   2,  temporal__api__failure__v1__failure__number_ranges,

@@ -203,6 +203,11 @@ public struct NodeLimits: Sendable {
     public var pollMilliseconds: UInt64 = 60_000
     /// A worker whose own queue was not polled for this long has lost the runs in its cache.
     public var stickyQueueMilliseconds: UInt64 = 10_000
+    /// A task leaves such a queue after this time, unless the worker has asked for another one.
+    public var stickyTaskMilliseconds: UInt64 = 5_000
+    /// Arguments of the queries that wait for workers, and the number of those to one run.
+    public var pendingQueryByteCountMax = 64 << 20
+    public var pendingQueryCountPerRunMax = 1_024
     /// Workers whose last heartbeat the leader keeps, for lists of workers.
     public var listedWorkerCountMax = 5_000
     /// Of one such heartbeat.

@@ -10,7 +10,7 @@ extension Execution {
     // MARK: - Scheduling
 
     func problem(
-        in activity: Temporal.ScheduleActivityTaskCommandAttributes, among open: Set<String>
+        in activity: Temporal.ScheduleActivityTaskCommandAttributes, among open: OpenIDs<PendingActivity>
     ) -> CommandProblem? {
         func bad(_ reason: String) -> CommandProblem {
             CommandProblem(cause: .badScheduleActivityAttributes, reason: reason)
@@ -55,10 +55,11 @@ extension Execution {
             change, userMetadata: metadata)
         activity.input = []
         activity.header = []
-        state.activities.append(
+        activities.append(
             PendingActivity(
                 scheduledEventID: scheduledID, attributes: activity, attempt: 1, scheduledMilliseconds: change.now,
-                attemptMilliseconds: change.now, isQueued: true))
+                attemptMilliseconds: change.now, isQueued: true,
+                optionByteCount: change.rules.boundsState ? Int64(activity.optionByteCount) : 0))
         change.effects.append(.activityQueued(id.index, scheduledEventID: scheduledID))
         return scheduledID
     }
@@ -68,9 +69,8 @@ extension Execution {
     func startActivity(
         _ start: ExecutionCommand.StartActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard let place = state.activities.firstIndex(where: { $0.scheduledEventID == start.scheduledEventID }),
-            state.activities[place].isQueued, state.activities[place].startedIndex == 0,
-            state.activities[place].pause == nil, state.activities[place].attempt == start.attempt
+        guard let place = activities.place(ofEvent: start.scheduledEventID), activities[place].isWaiting,
+            activities[place].attempt == start.attempt
         else { throw .notFound("the activity task is gone") }
         return .task(handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
     }
@@ -78,30 +78,50 @@ extension Execution {
     private func handOut(
         activity place: Int, identity: String, requestID: String, _ change: borrowing Change
     ) -> TaskToken {
-        state.activities[place].startedIndex = change.index
-        state.activities[place].startedMilliseconds = change.now
-        state.activities[place].heartbeatMilliseconds = change.now
-        state.activities[place].identity = identity
-        state.activities[place].requestID = requestID
-        return TaskToken(
-            run: id.index, scheduledEventID: state.activities[place].scheduledEventID, startedIndex: change.index)
+        let (index, now, check) = (change.index, change.now, makeTokenCheck(change))
+        activities.modify(place) {
+            $0.startedIndex = index
+            $0.startedMilliseconds = now
+            $0.heartbeatMilliseconds = now
+            $0.tokenCheck = check
+            $0.identity = identity
+            $0.requestID = requestID
+        }
+        return token(of: activities[place])
     }
 
-    /// The worker that scheduled them begins with them at once.
+    /// The worker that scheduled them begins with them at once, as far as they fit into its answer.
     func startEagerly(_ scheduledIDs: [Int64], identity: String, _ change: inout Change) -> [TaskToken] {
-        scheduledIDs.compactMap { scheduledID in
-            guard let place = state.activities.firstIndex(where: { $0.scheduledEventID == scheduledID }),
-                state.activities[place].isQueued
-            else { return nil }
-            change.effects.removeAll { $0 == .activityQueued(id.index, scheduledEventID: scheduledID) }
-            return handOut(activity: place, identity: identity, requestID: "\(change.index)", change)
+        guard !scheduledIDs.isEmpty else { return [] }
+        // The next workflow task needs room for its updates and its first event; the others follow in pages.
+        let first = state.previousStartedEventID + 1
+        var left =
+            Validation.answerByteCountMax - waitingUpdateByteCount - history.slice(from: first, through: first).count
+        let fixedByteCount =
+            256 + request.workflowID.utf8.count + (request.workflowType?.name.utf8.count ?? 0) + request.priority.count
+        var tokens: [TaskToken] = []
+        for scheduledID in scheduledIDs {
+            guard let place = activities.place(ofEvent: scheduledID), activities[place].isQueued else { continue }
+            left -= fixedByteCount + history.slice(from: scheduledID, through: scheduledID).count
+            if left < 0, change.rules.fillsAnswers { break }
+            tokens.append(handOut(activity: place, identity: identity, requestID: "\(change.index)", change))
         }
+        change.effects.removeAll { effect in
+            guard case .activityQueued(id.index, let scheduledID) = effect else { return false }
+            return activities.element(ofEvent: scheduledID)?.startedIndex ?? 0 > 0
+        }
+        return tokens
+    }
+
+    /// An attempt that waits for a worker leaves its queue.
+    func withdraw(_ activity: PendingActivity) {
+        if activity.isWaiting { withdrawnActivities.append(activity.scheduledEventID) }
     }
 
     func returnActivity(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activity(ActivityTarget(token: token))
-        state.activities[place].startedIndex = 0
-        let requestedID = state.activities[place].cancelRequestedEventID
+        let place = try activity(ActivityTarget(token: token), change.rules)
+        activities.modify(place) { $0.startedIndex = 0 }
+        let requestedID = activities[place].cancelRequestedEventID
         if requestedID > 0 {
             close(
                 activityAt: place,
@@ -114,19 +134,11 @@ extension Execution {
         return .done
     }
 
-    /// Where the activity stands in `state.activities`.
+    /// The place of the activity.
     /// - Parameter mayWait: whether it counts when no attempt is under way.
-    func activity(_ target: ActivityTarget, mayWait: Bool = false) throws(ExecutionRejection) -> Int {
-        let place =
-            if let token = target.token {
-                state.activities.firstIndex {
-                    $0.scheduledEventID == token.scheduledEventID && $0.startedIndex == token.startedIndex
-                        && token.startedIndex > 0
-                }
-            } else {
-                state.activities.firstIndex { $0.attributes.activityID == target.activityID }
-            }
-        guard let place, mayWait || state.activities[place].startedIndex > 0 else {
+    func activity(_ target: ActivityTarget, _ rules: Rules, mayWait: Bool = false) throws(ExecutionRejection) -> Int {
+        let place = target.token.map(place(ofActivity:)) ?? activities.place(of: target.activityID, rules)
+        guard let place, mayWait || activities[place].startedIndex > 0 else {
             throw .notFound("invalid activityID or activity already timed out or completed")
         }
         return place
@@ -137,30 +149,34 @@ extension Execution {
     func heartbeat(
         _ heartbeat: ExecutionCommand.Heartbeat, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activity(heartbeat.target)
-        guard fits(heartbeat.details, activityAt: place) else {
-            fail(activityAt: place, "Heartbeat details exceed size limit.", &change)
+        let place = try activity(heartbeat.target, change.rules)
+        guard fits(heartbeat.details, activityAt: place, change) else {
+            fail(activityAt: place, .ofServer("Heartbeat details exceed size limit."), &change)
             return .heartbeat(isCancelRequested: true)
         }
-        state.activities[place].heartbeatDetails = heartbeat.details
-        state.activities[place].heartbeatMilliseconds = change.now
+        activities.modify(place) { [now = change.now] in
+            $0.heartbeatDetails = heartbeat.details
+            $0.heartbeatMilliseconds = now
+        }
         return .heartbeat(
-            isCancelRequested: state.activities[place].cancelRequestedEventID > 0,
-            isPaused: state.activities[place].pause != nil, isReset: state.activities[place].isReset)
+            isCancelRequested: activities[place].cancelRequestedEventID > 0,
+            isPaused: activities[place].pause != nil, isReset: activities[place].isReset)
     }
 
     func endActivity(
         _ end: ExecutionCommand.EndActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         // A failure that is reported twice must not use up the next attempt.
-        let place = try activity(end.target, mayWait: end.outcome == .completed)
+        let place = try activity(end.target, change.rules, mayWait: end.outcome == .completed)
         guard end.content.count <= Validation.payloadByteCountMax else {
-            fail(
-                activityAt: place, "\(end.outcome == .completed ? "Complete result" : "Failure") exceeds size limit.",
-                &change)
+            let failure: Temporal.Failure =
+                end.outcome == .failed && change.rules.recordsDetails
+                ? .tooLarge(end.content, isRetryable: false)
+                : .ofServer("\(end.outcome == .completed ? "Complete result" : "Failure") exceeds size limit.")
+            fail(activityAt: place, failure, &change)
             return .done
         }
-        let activity = state.activities[place]
+        let activity = activities[place]
         switch end.outcome {
         case .completed:
             close(
@@ -181,8 +197,8 @@ extension Execution {
                         scheduledEventID: activity.scheduledEventID, identity: end.identity)),
                 &change)
         case .failed, .unrecognized:
-            if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, activityAt: place) {
-                state.activities[place].heartbeatDetails = end.heartbeatDetails
+            if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, activityAt: place, change) {
+                activities.modify(place) { $0.heartbeatDetails = end.heartbeatDetails }
             }
             let retryState = retry(activityAt: place, after: end.content, change)
             guard retryState != .inProgress else { break }
@@ -198,18 +214,18 @@ extension Execution {
     }
 
     /// The next attempt gets heartbeat details in one answer with the input.
-    private func fits(_ details: [UInt8], activityAt place: Int) -> Bool {
-        let id = state.activities[place].scheduledEventID
+    private func fits(_ details: [UInt8], activityAt place: Int, _ change: borrowing Change) -> Bool {
+        let id = activities[place].scheduledEventID
         let left = Validation.answerByteCountMax - history.slice(from: id, through: id).count
         return details.count <= min(left, Validation.payloadByteCountMax)
+            && hasRoom(for: details.count - activities[place].heartbeatDetails.count, change)
     }
 
     /// Without a retry, which would do the work again and end in the same way.
-    private func fail(activityAt place: Int, _ reason: String, _ change: inout Change) {
-        let failure = Temporal.Failure(message: reason, failureInfo: .serverFailureInfo(.init(nonRetryable: true)))
+    private func fail(activityAt place: Int, _ failure: Temporal.Failure, _ change: inout Change) {
         let failed = Temporal.ActivityTaskFailedEventAttributes(
-            failure: failure.encoded(), scheduledEventID: state.activities[place].scheduledEventID,
-            identity: state.activities[place].identity, retryState: .nonRetryableFailure)
+            failure: failure.encoded(), scheduledEventID: activities[place].scheduledEventID,
+            identity: activities[place].identity, retryState: .nonRetryableFailure)
         close(activityAt: place, .activityTaskFailedEventAttributes(failed), &change)
     }
 
@@ -217,7 +233,8 @@ extension Execution {
     private func close(
         activityAt place: Int, _ end: Temporal.HistoryEvent.Attributes, _ change: inout Change
     ) {
-        let activity = state.activities.remove(at: place)
+        let activity = activities.remove(at: place)
+        withdraw(activity)
         let start = Temporal.ActivityTaskStartedEventAttributes(
             scheduledEventID: activity.scheduledEventID, identity: activity.identity, requestID: activity.requestID,
             attempt: activity.attempt, lastFailure: activity.lastFailure)
@@ -232,11 +249,11 @@ extension Execution {
     private func retry(
         activityAt place: Int, after failure: [UInt8], _ change: borrowing Change
     ) -> Temporal.RetryState {
-        var activity = state.activities[place]
+        var activity = activities[place]
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
         // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
         if activity.isReset { activity.attempt = 1 }
-        var decision = activity.nextAttempt(after: failure, now: change.now)
+        var decision = activity.nextAttempt(after: failure, now: change.now, change.rules)
         // A pause interrupts the attempt. The operator who ends the pause asks for another one, if it may have two.
         if activity.pause != nil, activity.attributes.retryPolicy?.maximumAttempts != 1,
             decision != .never(.nonRetryableFailure)
@@ -244,15 +261,16 @@ extension Execution {
             decision = .after(milliseconds: 0)
         }
         guard case .after(let delay) = decision else { return decision.retryState }
-        state.activities[place].attempt = activity.attempt + 1
-        if activity.clearsHeartbeat { state.activities[place].heartbeatDetails = [] }
-        state.activities[place].clearsHeartbeat = false
-        state.activities[place].isReset = false
-        state.activities[place].startedIndex = 0
-        state.activities[place].isQueued = false
-        state.activities[place].attemptMilliseconds = change.now + delay
-        state.activities[place].endedMilliseconds = change.now
-        state.activities[place].lastFailure = failure
+        activity.attempt += 1
+        if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
+        activity.clearsHeartbeat = false
+        activity.isReset = false
+        activity.startedIndex = 0
+        activity.isQueued = false
+        activity.attemptMilliseconds = change.now + delay
+        activity.endedMilliseconds = change.now
+        activity.lastFailure = change.rules.boundsState ? Temporal.Failure.kept(failure) : failure
+        activities.modify(place) { $0 = activity }
         return .inProgress
     }
 
@@ -266,11 +284,11 @@ extension Execution {
                 Temporal.ActivityTaskCancelRequestedEventAttributes(
                     scheduledEventID: scheduledID, workflowTaskCompletedEventID: completedID)),
             change)
-        guard let place = state.activities.firstIndex(where: { $0.scheduledEventID == scheduledID }) else { return }
-        state.activities[place].cancelRequestedEventID = requestedID
+        guard let place = activities.place(ofEvent: scheduledID) else { return }
+        activities.modify(place) { $0.cancelRequestedEventID = requestedID }
         // A worker that has it hears of it by its next heartbeat.
-        guard state.activities[place].startedIndex == 0 else { return }
-        state.activities.remove(at: place)
+        guard activities[place].startedIndex == 0 else { return }
+        withdraw(activities.remove(at: place))
         buffer(
             .activityTaskCanceledEventAttributes(
                 Temporal.ActivityTaskCanceledEventAttributes(
@@ -283,12 +301,17 @@ extension Execution {
 
     /// Carries out what is due of the activity at `place`. False: nothing was.
     func advance(activityAt place: Int, _ change: inout Change) -> Bool {
-        let activity = state.activities[place]
+        let activity = activities[place]
         guard let (due, timeout) = activity.nextDeadline, due <= change.now else { return false }
-        guard let timeout else {
-            state.activities[place].isQueued = true
+        guard var timeout else {
+            activities.modify(place) { $0.isQueued = true }
             change.effects.append(.activityQueued(id.index, scheduledEventID: activity.scheduledEventID))
             return true
+        }
+        let isExact = change.rules.reportsTimeoutsExactly
+        // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
+        if isExact, timeout != .scheduleToStart, activity.closeDeadlineMilliseconds == due {
+            timeout = .scheduleToClose
         }
         var failure = Temporal.Failure(
             message: "activity \(timeout.name) timeout", source: "Server",
@@ -296,7 +319,9 @@ extension Execution {
                 Temporal.TimeoutFailureInfo(timeoutType: timeout, lastHeartbeatDetails: activity.heartbeatDetails)))
         var retryState = Temporal.RetryState.timeout
         if timeout == .startToClose || timeout == .heartbeat {
-            retryState = retry(activityAt: place, after: failure.encoded(), change)
+            var kept = failure
+            if isExact { kept.failureInfo = .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: timeout)) }
+            retryState = retry(activityAt: place, after: kept.encoded(), change)
             if retryState == .inProgress { return true }
             if retryState == .timeout {
                 failure.message =
@@ -321,6 +346,15 @@ extension Execution {
 }
 
 extension PendingActivity {
+    /// An attempt waits for a worker.
+    public var isWaiting: Bool { isQueued && startedIndex == 0 && pause == nil }
+
+    /// When the whole activity times out; 0: never.
+    var closeDeadlineMilliseconds: Int64 {
+        let timeout = attributes.scheduleToCloseTimeout.milliseconds
+        return timeout == 0 ? 0 : scheduledMilliseconds + timeout
+    }
+
     /// When something is due next: a timeout, or with nil the next attempt.
     var nextDeadline: (milliseconds: Int64, timeout: Temporal.TimeoutType?)? {
         var next: (milliseconds: Int64, timeout: Temporal.TimeoutType?)?
@@ -348,6 +382,12 @@ extension PendingActivity {
 }
 
 extension Temporal.ScheduleActivityTaskCommandAttributes {
+    /// Of what an open activity keeps of its command, as far as its size varies.
+    var optionByteCount: Int {
+        let names = activityID.utf8.count + (activityType?.name.utf8.count ?? 0) + (taskQueue?.name.utf8.count ?? 0)
+        return names + priority.count + (retryPolicy?.typeByteCount ?? 0)
+    }
+
     /// With schedule-to-close, the missing ones become it and larger ones are cut to it; else they are the run's timeout.
     mutating func fillTimeouts(runTimeout: Int64) {
         let close = shorter(scheduleToCloseTimeout.milliseconds, runTimeout)

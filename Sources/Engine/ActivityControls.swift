@@ -2,8 +2,8 @@ import RaftoralTemporalMessages
 
 // What operators do to an activity that is open: pause it, begin it anew, change its times.
 extension Execution {
-    private func place(ofActivity activityID: String) throws(ExecutionRejection) -> Int {
-        guard let place = state.activities.firstIndex(where: { $0.attributes.activityID == activityID }) else {
+    private func place(ofActivity activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
+        guard let place = activities.place(of: activityID, rules) else {
             throw .notFound("the workflow has no open activity '\(activityID)'")
         }
         return place
@@ -11,25 +11,30 @@ extension Execution {
 
     /// No further attempt begins. One that is under way hears of it by its next heartbeat.
     func pause(
-        _ request: Temporal.PauseActivityExecutionRequest, _ change: borrowing Change
+        _ request: Temporal.PauseActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID)
-        guard state.activities[place].pause == nil else { return .done }
-        state.activities[place].pause = ActivityPause(
-            milliseconds: change.now, identity: request.identity, reason: request.reason)
-        if state.activities[place].startedIndex == 0 { state.activities[place].isQueued = false }
+        let place = try place(ofActivity: request.activityID, change.rules)
+        guard activities[place].pause == nil else { return .done }
+        withdraw(activities[place])
+        let pause = ActivityPause(milliseconds: change.now, identity: request.identity, reason: request.reason)
+        activities.modify(place) {
+            $0.pause = pause
+            if $0.startedIndex == 0 { $0.isQueued = false }
+        }
         return .done
     }
 
     func unpause(
         _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: unpause.request.activityID)
-        guard state.activities[place].pause != nil else { return .done }
-        state.activities[place].pause = nil
-        if unpause.resetsAttempts { state.activities[place].attempt = 1 }
-        if unpause.resetsHeartbeat { state.activities[place].heartbeatDetails = [] }
-        beginAttempt(place, &change)
+        let place = try place(ofActivity: unpause.request.activityID, change.rules)
+        guard activities[place].pause != nil else { return .done }
+        activities.modify(place) {
+            $0.pause = nil
+            if unpause.resetsAttempts { $0.attempt = 1 }
+            if unpause.resetsHeartbeat { $0.heartbeatDetails = [] }
+        }
+        beginAttempt(place, within: unpause.request.jitter, &change)
         return .done
     }
 
@@ -37,29 +42,37 @@ extension Execution {
     func reset(
         _ request: Temporal.ResetActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID)
-        if request.resetHeartbeat { state.activities[place].heartbeatDetails = [] }
+        let place = try place(ofActivity: request.activityID, change.rules)
         if request.restoreOriginalOptions { restoreOptions(place) }
-        if !request.keepPaused { state.activities[place].pause = nil }
-        if state.activities[place].startedIndex > 0 {
-            state.activities[place].isReset = true
-            state.activities[place].clearsHeartbeat = request.resetHeartbeat
-        } else {
-            state.activities[place].attempt = 1
-            beginAttempt(place, &change)
+        activities.modify(place) {
+            if request.resetHeartbeat { $0.heartbeatDetails = [] }
+            if !request.keepPaused { $0.pause = nil }
+            if $0.startedIndex > 0 {
+                $0.isReset = true
+                $0.clearsHeartbeat = request.resetHeartbeat
+            } else {
+                $0.attempt = 1
+            }
         }
+        beginAttempt(place, within: request.jitter, &change)
         return .done
     }
 
-    /// Has the attempt that waits begin now, unless one is under way or the activity is paused.
-    private func beginAttempt(_ place: Int, _ change: inout Change) {
-        guard state.activities[place].startedIndex == 0, state.activities[place].pause == nil else { return }
-        state.activities[place].attemptMilliseconds = change.now
-        state.activities[place].isQueued = true
+    /// Has the attempt that waits begin now or at a random time within `jitter`, unless one is under way or the activity is paused.
+    private func beginAttempt(_ place: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
+        guard activities[place].startedIndex == 0, activities[place].pause == nil else { return }
+        var delay: Int64 = 0
+        if change.rules.obeysAllFields, jitter.milliseconds > 0 {
+            delay = 1 + Int64(StableHash(seed: change.entropy).mixed % UInt64(jitter.milliseconds))
+            withdraw(activities[place])
+        }
+        activities.modify(place) { [now = change.now] in
+            $0.attemptMilliseconds = now + delay
+            $0.isQueued = delay == 0
+        }
         // Its time may have run out during a pause.
-        if advance(activityAt: place, &change) { return }
-        change.effects.append(
-            .activityQueued(id.index, scheduledEventID: state.activities[place].scheduledEventID))
+        if advance(activityAt: place, &change) || delay > 0 { return }
+        change.effects.append(.activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
     }
 
     // MARK: - Options
@@ -67,11 +80,11 @@ extension Execution {
     func changeOptions(
         _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID)
-        let before = state.activities[place].backoff
+        let place = try place(ofActivity: request.activityID, change.rules)
+        let before = activities[place].backoff
         if request.restoreOriginal { restoreOptions(place) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
-        var attributes = state.activities[place].attributes
+        var attributes = activities[place].attributes
         for path in request.updateMask?.paths ?? [] {
             guard attributes.take(path, from: asked) else {
                 throw .invalid("update_mask names '\(path)', which is no option of an activity")
@@ -83,26 +96,36 @@ extension Execution {
         if let reason = Validation.activity(attributes) { throw .invalid(reason) }
         attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
         attributes.retryPolicy = attributes.retryPolicy?.filled
-        state.activities[place].attributes = attributes
-        let activity = state.activities[place]
+        let addedByteCount = attributes.optionByteCount - Int(activities[place].optionByteCount)
+        if change.rules.boundsState, let reason = Validation.errorTypes(attributes.retryPolicy) {
+            throw .invalid(reason)
+        }
+        guard hasRoom(for: addedByteCount, change) else {
+            throw .invalid("the open activities of the workflow would take more than \(Self.openByteCountMax) bytes")
+        }
+        activities.modify(place) { [isCounted = change.rules.boundsState] in
+            $0.attributes = attributes
+            if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
+        }
+        let activity = activities[place]
         if !activity.isQueued, activity.attempt > 1, activity.backoff != before {
             let due = activity.endedMilliseconds + activity.backoff
-            state.activities[place].attemptMilliseconds = max(due, change.now)
+            activities.modify(place) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
         // It may belong to another task queue now.
-        if state.activities[place].isQueued, state.activities[place].startedIndex == 0 {
+        if activities[place].isQueued, activities[place].startedIndex == 0 {
             change.effects.append(
-                .activityQueued(id.index, scheduledEventID: state.activities[place].scheduledEventID))
+                .activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
         }
-        return .options(state.activities[place].options)
+        return .options(activities[place].options)
     }
 
     private func restoreOptions(_ place: Int) {
         guard
             case .activityTaskScheduledEventAttributes(let scheduled)? =
-                history.event(state.activities[place].scheduledEventID)?.attributes
+                history.event(activities[place].scheduledEventID)?.attributes
         else { return }
-        state.activities[place].attributes = scheduled.command
+        activities.modify(place) { $0.attributes = scheduled.command }
     }
 }
 

@@ -16,7 +16,7 @@ extension ExecutionMachine {
             if !run.isRunning { countAsClosed(run) }
             didChange(run, &change)
         }
-        forgetOldest(&change)
+        evictEndedRuns(&change)
         return change.effects
     }
 }
@@ -42,14 +42,15 @@ extension Execution {
         var start = request
         start.input = function.input.list
         _ = add(
-            .workflowExecutionStartedEventAttributes(startAttributes(start)), at: function.startedMilliseconds,
+            .workflowExecutionStartedEventAttributes(startAttributes(start, Rules(level: 0))),
+            at: function.startedMilliseconds,
             index: id.index)
         for record in function.records.ordered(by: { ($0.index, $0.position) < ($1.index, $1.position) }) {
             history.append(record)
             guard record.kind == .timer else { continue }
             let started = history.count
             if record.isPending, function.status == .running {
-                state.timers.append(
+                timers.append(
                     PendingTimer(
                         timerID: record.eventID, startedEventID: started, fireMilliseconds: record.fireAtMilliseconds))
             } else if !record.isPending {

@@ -6,7 +6,9 @@ extension Execution {
     static let namespace = "default"
 
     func place(ofChild initiatedEventID: Int64) -> Int? {
-        state.children.firstIndex { $0.initiatedEventID == initiatedEventID }
+        // They are in the order of these events.
+        let place = state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
+        return place < state.children.count && state.children[place].initiatedEventID == initiatedEventID ? place : nil
     }
 
     func problem(in child: Temporal.StartChildWorkflowExecutionCommandAttributes, openCount: Int) -> CommandProblem? {
@@ -51,7 +53,7 @@ extension Execution {
             PendingChild(
                 initiatedEventID: initiatedID, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
                 workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
-        state.outbox.append(
+        send(
             OutgoingMessage(
                 initiatedEventID: initiatedID, userMetadata: metadata,
                 content: .startChild(child)))
@@ -106,14 +108,14 @@ extension Execution {
     /// The parent hears of the end of the last run of a chain, the children of that of their parent.
     func tellRelatives(_ end: Temporal.HistoryEvent.Attributes) {
         for child in state.children where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
-            state.outbox.append(
+            send(
                 OutgoingMessage(
                     content: .parentClosed(ParentClosed(child: child.execution, policy: child.parentClosePolicy))))
         }
         guard successor == nil, let parent = state.parent, let event = childEnd(end, parent.initiatedEventID) else {
             return
         }
-        state.outbox.append(
+        send(
             OutgoingMessage(
                 content: .childEnd(
                     ChildEnd(

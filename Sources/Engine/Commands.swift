@@ -4,109 +4,12 @@ import RaftoralTemporalMessages
 struct CommandOutcome {
     /// Activities that the worker offers to begin with, by the ids of their events.
     var eagerActivities: [Int64] = []
-}
-
-/// A command that the server refuses. The whole workflow task fails with it.
-struct CommandProblem {
-    let cause: Temporal.WorkflowTaskFailedCause
-    let reason: String
+    /// The memo or the search attributes have changed.
+    var changesRequest = false
 }
 
 // The commands of workers.
 extension Execution {
-    static let openTimerCountMax = 10_000
-
-    /// The first command that cannot be carried out. Nothing is changed before all are known to be right.
-    func problem(in commands: [Temporal.Command]) -> CommandProblem? {
-        var timers = Set(state.timers.map(\.timerID))
-        var activities = Set(state.activities.map(\.attributes.activityID))
-        var childCount = state.children.count
-        var messageCount = state.outbox.count
-        for (position, command) in commands.enumerated() {
-            if command.isClosing, position < commands.count - 1 {
-                return CommandProblem(
-                    cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
-            }
-            // Swift workflows have limits of their own.
-            if !isFunction, let problem = Validation.command(command) { return problem }
-            switch command.attributes {
-            case .scheduleActivityTaskCommandAttributes(let activity):
-                if let problem = problem(in: activity, among: activities) { return problem }
-                activities.insert(activity.activityID)
-            case .startTimerCommandAttributes(let timer):
-                guard !timer.timerID.isEmpty, timer.startToFireTimeout != nil else {
-                    return CommandProblem(cause: .badStartTimerAttributes, reason: "the timer has no id or no time")
-                }
-                guard timers.count < Self.openTimerCountMax else {
-                    return CommandProblem(
-                        cause: .badStartTimerAttributes,
-                        reason: "\(timers.count) timers are open; at most \(Self.openTimerCountMax) may be")
-                }
-                guard timers.insert(timer.timerID).inserted else {
-                    return CommandProblem(
-                        cause: .startTimerDuplicateID, reason: "the workflow has a timer '\(timer.timerID)' already")
-                }
-            case .cancelTimerCommandAttributes(let cancel):
-                let hasFired = state.bufferedEvents.contains { $0.attributes?.firedTimerID == cancel.timerID }
-                guard timers.remove(cancel.timerID) != nil || hasFired else {
-                    return CommandProblem(
-                        cause: .badCancelTimerAttributes, reason: "the workflow has no timer '\(cancel.timerID)'")
-                }
-            case .requestCancelActivityTaskCommandAttributes(let cancel):
-                guard isCancellable(cancel.scheduledEventID, schedulesMore: !activities.isEmpty) else {
-                    return CommandProblem(
-                        cause: .badRequestCancelActivityAttributes,
-                        reason: "the workflow has no activity with event \(cancel.scheduledEventID)")
-                }
-            case .startChildWorkflowExecutionCommandAttributes(let child):
-                if let problem = problem(in: child, openCount: childCount) { return problem }
-                childCount += 1
-            case .signalExternalWorkflowExecutionCommandAttributes(let signal):
-                if let problem = problem(in: signal, openCount: messageCount) { return problem }
-                messageCount += 1
-            case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
-                if let problem = problem(in: cancel, openCount: messageCount) { return problem }
-                messageCount += 1
-            case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
-                return CommandProblem(cause: .badRecordMarkerAttributes, reason: "the marker has no name")
-            case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:
-                return CommandProblem(
-                    cause: .badFailWorkflowExecutionAttributes, reason: "the command has no failure")
-            case nil:
-                return CommandProblem(
-                    cause: .featureDisabled, reason: "commands of type \(command.commandType) are not supported yet")
-            default: break
-            }
-        }
-        return problem(inUpsertsOf: commands)
-    }
-
-    /// The memo and the search attributes must not grow beyond what a list can show.
-    private func problem(inUpsertsOf commands: [Temporal.Command]) -> CommandProblem? {
-        var after: ExecutionState?
-        for command in commands {
-            switch command.attributes {
-            case .upsertWorkflowSearchAttributesCommandAttributes(let upsert):
-                if after == nil { after = state }
-                after?.merge(upsert.searchAttributes?.indexedFields ?? [:])
-            case .modifyWorkflowPropertiesCommandAttributes(let modify):
-                if after == nil { after = state }
-                after?.merge(memo: modify.upsertedMemo?.fields ?? [:])
-            default: continue
-            }
-        }
-        guard let reason = Validation.payload(after?.request.listedByteCount ?? 0, "Memo") else { return nil }
-        return CommandProblem(cause: .badModifyWorkflowPropertiesAttributes, reason: reason)
-    }
-
-    /// One that is under way, or whose end the worker has not seen yet.
-    private func isCancellable(_ scheduledEventID: Int64, schedulesMore: Bool) -> Bool {
-        state.activities.contains { $0.scheduledEventID == scheduledEventID }
-            || state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
-            // Scheduled by the same completion: its id is known by counting.
-            || schedulesMore && scheduledEventID > history.count
-    }
-
     func apply(
         _ command: Temporal.Command, _ completedID: Int64, _ outcome: inout CommandOutcome, _ change: inout Change
     ) {
@@ -129,7 +32,7 @@ extension Execution {
                         timerID: timer.timerID, startToFireTimeout: timer.startToFireTimeout,
                         workflowTaskCompletedEventID: completedID)),
                 change, userMetadata: metadata)
-            state.timers.append(
+            timers.append(
                 PendingTimer(
                     timerID: timer.timerID, startedEventID: startedID,
                     fireMilliseconds: change.now + timer.startToFireTimeout.milliseconds))
@@ -148,16 +51,16 @@ extension Execution {
                     Temporal.UpsertWorkflowSearchAttributesEventAttributes(
                         workflowTaskCompletedEventID: completedID, searchAttributes: upsert.searchAttributes)),
                 change, userMetadata: metadata)
-            state.merge(upsert.searchAttributes?.indexedFields ?? [:])
-            didChangeRequest()
+            state.request.merge(upsert.searchAttributes?.indexedFields ?? [:])
+            outcome.changesRequest = true
         case .modifyWorkflowPropertiesCommandAttributes(let modify):
             append(
                 .workflowPropertiesModifiedEventAttributes(
                     Temporal.WorkflowPropertiesModifiedEventAttributes(
                         workflowTaskCompletedEventID: completedID, upsertedMemo: modify.upsertedMemo)),
                 change, userMetadata: metadata)
-            state.merge(memo: modify.upsertedMemo?.fields ?? [:])
-            didChangeRequest()
+            state.request.merge(memo: modify.upsertedMemo?.fields ?? [:])
+            outcome.changesRequest = true
         default: end(command, completedID, change)
         }
     }
@@ -178,8 +81,11 @@ extension Execution {
     }
 
     private func cancelTimer(_ timerID: String, _ completedID: Int64, _ change: borrowing Change) {
-        let startedID = state.timers.first { $0.timerID == timerID }?.startedEventID ?? 0
-        state.timers.removeAll { $0.timerID == timerID }
+        var startedID: Int64 = 0
+        while let place = timers.place(of: timerID, change.rules) {
+            let timer = timers.remove(at: place)
+            if startedID == 0 { startedID = timer.startedEventID }
+        }
         append(
             .timerCanceledEventAttributes(
                 Temporal.TimerCanceledEventAttributes(
@@ -188,21 +94,19 @@ extension Execution {
     }
 }
 
-extension ExecutionState {
+extension Temporal.StartWorkflowExecutionRequest {
     /// A value that is null removes its key.
     mutating func merge(_ attributes: [String: Temporal.Payload]) {
-        var all = request.searchAttributes ?? Temporal.SearchAttributes()
-        for (key, value) in attributes { all.indexedFields[key] = value.isNull ? nil : value }
-        request.searchAttributes = all
+        if searchAttributes == nil { searchAttributes = Temporal.SearchAttributes() }
+        for (key, value) in attributes { searchAttributes?.indexedFields[key] = value.isNull ? nil : value }
     }
 
-    mutating func merge(memo: [String: [UInt8]]) {
-        var all = request.memo ?? Temporal.Memo()
-        for (key, value) in memo {
+    mutating func merge(memo fields: [String: [UInt8]]) {
+        if memo == nil { memo = Temporal.Memo() }
+        for (key, value) in fields {
             let isNull = (try? Temporal.Payload(decoding: value))?.isNull ?? false
-            all.fields[key] = isNull ? nil : value
+            memo?.fields[key] = isNull ? nil : value
         }
-        request.memo = all
     }
 }
 
@@ -220,6 +124,11 @@ extension Temporal.Command {
         if case .startChildWorkflowExecutionCommandAttributes = attributes { true } else { false }
     }
 
+    /// Of the message whose place among the commands this one marks.
+    var messageID: String? {
+        if case .protocolMessageCommandAttributes(let named) = attributes { named.messageID } else { nil }
+    }
+
     var cancelledTimerID: String? {
         if case .cancelTimerCommandAttributes(let cancel) = attributes { cancel.timerID } else { nil }
     }
@@ -227,34 +136,4 @@ extension Temporal.Command {
 
 extension Temporal.HistoryEvent.Attributes {
     var firedTimerID: String? { if case .timerFiredEventAttributes(let fired) = self { fired.timerID } else { nil } }
-}
-
-extension Temporal.SearchAttributes {
-    /// SDKs read a value by the type that stands beside it. Clients without types leave it to the server.
-    mutating func addTypes(_ types: [String: Temporal.IndexedValueType]) {
-        for (name, value) in indexedFields where value.metadata["type"] == nil {
-            guard let type = types[name]?.name else { continue }
-            indexedFields[name]?.metadata["type"] = Array(type.utf8)
-        }
-    }
-}
-
-extension Temporal.IndexedValueType {
-    fileprivate var name: String? {
-        switch self {
-        case .text: "Text"
-        case .keyword: "Keyword"
-        case .int: "Int"
-        case .double: "Double"
-        case .bool: "Bool"
-        case .datetime: "Datetime"
-        case .keywordList: "KeywordList"
-        case .unspecified, .unrecognized: nil
-        }
-    }
-}
-
-extension Temporal.Payload {
-    /// A value that stands for none: null, or an empty list.
-    var isNull: Bool { data.isEmpty || data == Array("null".utf8) || data == Array("[]".utf8) }
 }

@@ -2,8 +2,11 @@ import RaftoralTemporalMessages
 
 // What happens in a run because time passes. A command says that something is due; what it is stands in the state.
 extension Execution {
-    /// When the leader has to propose that the run advances. What it has to tell others is due at once.
-    var wakeMilliseconds: Int64? { !state.outbox.isEmpty ? 0 : isRunning ? nextDeadlineMilliseconds : nil }
+    /// When the leader has to propose that the run advances. What it has to tell others is due at once, unless it was put off.
+    var wakeMilliseconds: Int64? {
+        let next = isRunning ? nextDeadlineMilliseconds : nil
+        return state.outbox.isEmpty ? next : min(state.outboxMilliseconds, next ?? .max)
+    }
 
     var nextDeadlineMilliseconds: Int64? {
         var next = Int64.max
@@ -13,8 +16,8 @@ extension Execution {
         } else if state.firstTaskMilliseconds > 0 {
             next = min(next, state.firstTaskMilliseconds)
         }
-        for activity in state.activities { if let due = activity.nextDeadline { next = min(next, due.milliseconds) } }
-        for timer in state.timers { next = min(next, timer.fireMilliseconds) }
+        if let first = activities.firstDeadline { next = min(next, first.milliseconds) }
+        if let first = timers.firstDeadline { next = min(next, first.milliseconds) }
         return next == .max ? nil : next
     }
 
@@ -25,12 +28,12 @@ extension Execution {
                 timeOut(&change)
             } else if let task = state.workflowTask, task.startedIndex > 0, deadline(of: task) == due {
                 timeOutWorkflowTask(&change)
-            } else if state.timers.contains(where: { $0.fireMilliseconds == due }) {
-                let fired = state.timers.filter { $0.fireMilliseconds == due }
-                state.timers.removeAll { $0.fireMilliseconds == due }
-                for timer in fired { fire(timer, &change) }
-            } else if let place = state.activities.firstIndex(where: { $0.nextDeadline?.milliseconds == due }) {
-                _ = advance(activityAt: place, &change)
+            } else if timers.firstDeadline?.milliseconds == due {
+                while let first = timers.firstDeadline, first.milliseconds == due {
+                    fire(timers.remove(at: first.place), &change)
+                }
+            } else if let first = activities.firstDeadline, first.milliseconds == due {
+                _ = advance(activityAt: first.place, &change)
             } else {
                 scheduleWorkflowTask(&change)
             }

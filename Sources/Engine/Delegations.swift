@@ -13,13 +13,13 @@ extension ExecutionMachine {
             timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
         if try function.known(record) != nil { return .alreadyRecorded }
         if delegation.taskQueue.isEmpty { throw .invalid("the task queue of \"\(delegation.key)\" is empty") }
-        try change.limits.check(record, of: function, stateByteCount: byteCount + change.otherByteCount)
+        try check(record, of: run, function, &change)
         try change.limits.require(payload: delegation.input)
-        if record.kind == .child {
+        if record.kind == .child, !rules.recoversWhenFull {
             try change.limits.require(.runningCount, runningCount + 1, max: change.limits.runningCountMax)
         }
         let command = Temporal.Command(delegation, named: record.eventID)
-        if let problem = run.problem(in: [command]) { throw .invalid(problem.reason) }
+        if let problem = run.problem(in: [command], change) { throw .invalid(problem.reason) }
         update(run, &change) { run, change in
             var outcome = CommandOutcome()
             run.apply(command, 0, &outcome, &change)
@@ -127,7 +127,7 @@ struct FunctionFailure {
     }
 
     init(_ encoded: [UInt8]) {
-        let failure = try? Temporal.Failure(decoding: encoded)
+        let failure = Temporal.Failure(reading: encoded)
         message = failure?.message ?? ""
         if case .applicationFailureInfo(let info)? = failure?.failureInfo { error = Payload(list: info.details) }
     }

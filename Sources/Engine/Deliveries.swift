@@ -14,17 +14,36 @@ extension ExecutionMachine {
             guard let sender = runs[index], let message = sender.state.outbox.first else { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, runs[change.index] != nil { continue }
+            if sender.state.outboxMilliseconds > change.now { continue }
+            if mustWait(message, of: sender, change) {
+                update(sender, &change) { $0.putOffMessages($1) }
+                continue
+            }
             if let id = idToLookUp(for: message) {
-                guard let former = change.former, former.workflowID == id, former.knownIndex >= newestForgotten else {
+                guard let former = change.former, rules.isSame(former.workflowID, id),
+                    former.knownIndex >= newestForgotten
+                else {
                     continue
                 }
             }
             left -= 1
             update(sender, &change) { run, _ in
-                run.state.outbox.removeFirst()
+                run.removeFirstMessage()
                 return .done
             }
             deliver(message, from: sender, &change, otherRun)
+        }
+    }
+
+    /// A child waits for room in a full cluster, and a signal for the end of a protected task.
+    private func mustWait(_ message: OutgoingMessage, of sender: Execution, _ change: borrowing Change) -> Bool {
+        switch message.content {
+        case .startChild(let child):
+            let isWanted = sender.isRunning || child.parentClosePolicy == .abandon
+            return rules.recoversWhenFull && isWanted && !hasPlace(forChildOf: sender, change)
+        case .signal(let signal):
+            return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.isTaskProtected == true
+        default: return false
         }
     }
 
@@ -46,6 +65,8 @@ extension ExecutionMachine {
         case .childEnd(let end):
             guard let parent = runs[end.run], let attributes = end.event.attributes else { return }
             update(parent, &change) { run, change in
+                // Its next child may have waited for this one.
+                run.state.outboxMilliseconds = 0
                 run.childEnded(attributes, &change)
                 return .done
             }
@@ -78,7 +99,9 @@ extension ExecutionMachine {
         var request = child.request
         request.requestID = "\(parent.state.runID)/\(message.initiatedEventID)"
         request.userMetadata = message.userMetadata
-        if request.priority.isEmpty { request.priority = parent.request.priority }
+        if request.priority.isEmpty || rules.obeysAllFields {
+            request.priority = Temporal.Priority.merge(request.priority, into: parent.request.priority)
+        }
         let relation = ParentExecution(
             run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
             root: parent.root)
@@ -126,7 +149,7 @@ extension ExecutionMachine {
     private func receiver(
         _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: Execution
     ) -> Execution? {
-        guard let execution, execution.workflowID != sender.request.workflowID else { return nil }
+        guard let execution, !rules.isSame(execution.workflowID, sender.request.workflowID) else { return nil }
         guard childOnly else { return run(workflowID: execution.workflowID, runID: execution.runID) }
         return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
     }
@@ -196,5 +219,14 @@ extension ExecutionMachine {
             run.record([event], &change)
             return .done
         }
+    }
+}
+
+extension Execution {
+    /// Each wait is twice as long as the one before, so that many runs that wait for long cost few entries.
+    fileprivate func putOffMessages(_ change: borrowing Change) -> ExecutionResult {
+        state.outboxWaitMilliseconds = min(max(50, 2 * state.outboxWaitMilliseconds), 10_000)
+        state.outboxMilliseconds = change.now + state.outboxWaitMilliseconds
+        return .done
     }
 }

@@ -102,6 +102,14 @@ extension Temporal.HistoryEvent.Attributes {
         return id.isEmpty ? nil : id
     }
 
+    /// A signal or an update, for which a function may wait.
+    var isMessage: Bool {
+        switch self {
+        case .workflowExecutionSignaledEventAttributes, .workflowExecutionUpdateAcceptedEventAttributes: true
+        default: false
+        }
+    }
+
     var isEnd: Bool { endedActivity != nil || endedChild != nil }
 
     mutating func setStartedEventID(_ id: Int64) {

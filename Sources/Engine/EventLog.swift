@@ -73,6 +73,6 @@ public struct EventLog: Equatable, Sendable {
         let slice = slice(from: id, through: id)
         var fields = ProtobufFields(slice)
         guard case (_, .bytes(let bytes))?? = try? fields.next() else { return nil }
-        return try? Temporal.HistoryEvent(decoding: Array(bytes))
+        return try? Temporal.HistoryEvent(stored: Array(bytes))
     }
 }

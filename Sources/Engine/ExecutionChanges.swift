@@ -42,6 +42,20 @@ extension ExecutionMachine {
         return (changed.map { $0.takeUnstored() }, taken.forgotten.map(\.id.index))
     }
 
+    /// What a store keeps of the machine besides its runs. Nil below protocol level 7.
+    public var storedState: MachineState? {
+        guard rules.level > 0 else { return nil }
+        return MachineState(
+            level: rules.level, keepsFunctions: keepsFunctions, earlyEvictionMilliseconds: earlyEvictionMilliseconds)
+    }
+
+    public func restore(_ stored: MachineState) {
+        rules = Rules(level: stored.level)
+        keepsFunctions = stored.keepsFunctions
+        earlyEvictionMilliseconds = stored.earlyEvictionMilliseconds
+        isUnused = false
+    }
+
     /// The machine that had these runs. Throws when no machine can have them.
     public convenience init(
         group: GroupID, _ stored: [StoredExecution], newestForgotten: LogIndex = 0,
@@ -85,7 +99,7 @@ extension Execution {
         let first = storedEventCount + 1
         storedEventCount = history.count
         return StoredExecution(
-            index: id.index, state: state, firstEventID: first,
+            index: id.index, state: wholeState, firstEventID: first,
             events: Array(history.slice(from: first, through: history.count)))
     }
 }

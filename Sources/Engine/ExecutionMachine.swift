@@ -16,16 +16,16 @@ public final class ExecutionMachine {
     /// In order of their starts. Forgotten runs stay until there are as many of them as of others.
     private var order: [LogIndex] = []
     /// In order of their ends.
-    private var closed: Deque<LogIndex> = []
+    private(set) var closed: Deque<LogIndex> = []
     /// Entries whose run has another deadline by now are passed over.
     private var deadlines = Heap<Deadline>()
     public private(set) var runningCount = 0
     private var endedCounts: [WorkflowStatus: Int] = [:]
     public private(set) var byteCount = 0
-    private var closedByteCount = 0
+    private(set) var closedByteCount = 0
     var changes: ExecutionChanges?
-    /// Names and types that were registered, for clients that ask. A run may have others.
-    public internal(set) var searchAttributes: [String: Temporal.IndexedValueType] = [:]
+    public internal(set) var rules = Rules(level: 0)
+    public internal(set) var searchAttributes: SearchAttributeTypes = [:]
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that are not over, by their owners.
     var owners = RunOwners()
@@ -35,10 +35,11 @@ public final class ExecutionMachine {
     private var functionEffects: [Effect] = []
     /// Runs of functions are kept here, too.
     public internal(set) var keepsFunctions = false
-    private static let searchAttributeCountMax = 1_000
 
     /// The run that began last of those that were forgotten; 0: none was.
     public internal(set) var newestForgotten: LogIndex = 0
+    /// Until this time a client may repeat the start of a run that has left memory early; 0: none may.
+    var earlyEvictionMilliseconds: Int64 = 0
     /// No run was ever started here.
     public internal(set) var isUnused = true
 
@@ -66,8 +67,11 @@ public final class ExecutionMachine {
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var change = makeChange(context, limits, otherByteCount: otherByteCount)
         resetPieces.dropAbandoned(at: change.now)
+        if rules.recoversWhenFull { evictEndedRuns(&change) }
         var result = ExecutionResult.done
-        do throws(ExecutionRejection) { result = try perform(command, &change, otherRun) } catch {
+        do throws(ExecutionRejection) {
+            result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change, otherRun)
+        } catch {
             result = .refused(error)
         }
         deliver(&change, otherRun)
@@ -83,9 +87,15 @@ public final class ExecutionMachine {
     }
 
     func makeChange(_ context: ApplyContext, _ limits: WorkflowLimits, otherByteCount: Int) -> Change {
-        Change(
-            index: context.index, now: context.timeMilliseconds, limits: limits, otherByteCount: otherByteCount,
-            attributeTypes: searchAttributes, injectedBugs: injectedBugs)
+        var entropy = StableHash(seed: UInt64(bitPattern: context.timeMilliseconds))
+        if let origin = context.origin {
+            entropy.add(origin.node.rawValue)
+            entropy.add(origin.incarnation.rawValue)
+            entropy.add(origin.sequence)
+        }
+        return Change(
+            index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
+            otherByteCount: otherByteCount, attributeTypes: searchAttributes, injectedBugs: injectedBugs)
     }
 
     private func perform(
@@ -95,9 +105,12 @@ public final class ExecutionMachine {
         case .start(let start): return try apply(start, &change, otherRun)
         case .signal(let signal):
             let found = try find(signal.request.workflowExecution)
-            if !found.isRunning, found.state.signalRequestIDs.contains(signal.request.requestID) { return .done }
+            let isRepeated = found.knowsSignal(signal.request.requestID, rules)
+            if isRepeated, !found.isRunning { return .done }
             let run = try running(signal.request.workflowExecution)
-            try requireSpace(change)
+            if !(isRepeated && rules.recoversWhenFull) {
+                try requireSpace(for: signal.request.input.count + signal.request.header.count, in: run, &change)
+            }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.signal(signal.request, &change)
             }
@@ -124,7 +137,9 @@ public final class ExecutionMachine {
             }
         case .completeWorkflowTask(let completion):
             let run = try task(completion.token.run)
-            if completion.request.commands.contains(where: \.startsChild) { try requirePlace(change) }
+            if !rules.recoversWhenFull, completion.request.commands.contains(where: \.startsChild) {
+                try requirePlace(change)
+            }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.completeWorkflowTask(completion, &change)
             }
@@ -149,20 +164,23 @@ public final class ExecutionMachine {
                 try run.heartbeat(heartbeat, &change)
             }
         case .searchAttributes(let names):
-            guard searchAttributes.count + names.added.count <= Self.searchAttributeCountMax else {
-                throw .exhausted("there are \(searchAttributes.count) search attributes already")
-            }
-            isUnused = false
-            searchAttributes.merge(names.added) { $1 }
-            for name in names.removed { searchAttributes[name] = nil }
+            try apply(names)
             return .done
+        case .raiseLevel(let raise):
+            rules = Rules(level: max(rules.level, raise.level))
+            isUnused = false
+            return .done
+        case .announceQuery(let query):
+            return update(try task(query.run), &change) { $0.announce(query, &$1) }
         case .advance(let advance):
             guard let run = runs[advance.run] else { return .done }
             change.former = advance.former
             return update(run, &change) { $0.advance(&$1) }
         case .update(let asked):
             let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
-            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "") { try requireSpace(change) }
+            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) {
+                try requireSpace(for: asked.request.request?.input.count ?? 0, in: run, &change)
+            }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.admit(asked.request, &change)
                 return .updating(run.id.index)
@@ -177,7 +195,7 @@ public final class ExecutionMachine {
         case .pauseActivity(let pause):
             let request = pause.request
             return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.pause(request, change)
+                try run.pause(request, &change)
             }
         case .unpauseActivity(let unpause):
             return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
@@ -228,9 +246,13 @@ public final class ExecutionMachine {
             run.functionEffects.removeAll(keepingCapacity: true)
         }
         noteOwner(of: run)
+        if !run.withdrawnActivities.isEmpty {
+            change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
+            run.withdrawnActivities = []
+        }
         changes?.runs.insert(run.id.index)
         change.effects.append(.changed(run.id.index))
-        if !run.state.outbox.isEmpty { change.senders.append(run.id.index) }
+        if !run.state.outbox.isEmpty, run.state.outboxMilliseconds <= change.now { change.senders.append(run.id.index) }
         let next = run.wakeMilliseconds
         guard next != run.knownDeadline else { return }
         run.knownDeadline = next
@@ -249,7 +271,7 @@ public final class ExecutionMachine {
         runningCount -= 1
         countAsClosed(run)
         change.effects.append(.closed(run.id.index))
-        if change.forgets { forgetOldest(&change) }
+        if change.evicts { evictEndedRuns(&change) }
     }
 
     /// Every node forgets the same runs first, also one that has read them from its store.
@@ -264,32 +286,23 @@ public final class ExecutionMachine {
         closed.insert(run.id.index, at: place)
     }
 
-    /// The last run to end stays, whatever its size.
-    func forgetOldest(_ change: inout Change) {
-        while closed.count > 1,
-            closed.count > change.limits.endedCountMax || closedByteCount > change.limits.endedByteCountMax,
-            !isNeeded(closed.first, change)
-        {
-            guard let run = runs.removeValue(forKey: closed.removeFirst()) else { continue }
-            if newest[UTF8Key(run.request.workflowID)] === run { newest[UTF8Key(run.request.workflowID)] = nil }
-            runsByID[run.state.runID] = nil
-            if let key = run.requestKey { functionsByRequest[key] = nil }
-            if run.function != nil { functionEffects.append(.forgotten(run.id)) }
-            endedCounts[run.state.status.short, default: 0] -= 1
-            closedByteCount -= run.byteCount
-            byteCount -= run.byteCount
-            newestForgotten = max(newestForgotten, run.id.index)
-            changes?.forgotten.append(run)
-            change.effects.append(.forgotten(run.id.index))
+    /// The ended run at this place of `closed` leaves memory. The state store has it.
+    func evict(at place: Int, _ change: inout Change) {
+        guard let run = runs.removeValue(forKey: closed.remove(at: place)) else { return }
+        if newest[UTF8Key(run.request.workflowID)] === run { newest[UTF8Key(run.request.workflowID)] = nil }
+        runsByID[run.state.runID] = nil
+        if let key = run.requestKey { functionsByRequest[key] = nil }
+        if run.function != nil { functionEffects.append(.forgotten(run.id)) }
+        endedCounts[run.state.status.short, default: 0] -= 1
+        closedByteCount -= run.byteCount
+        byteCount -= run.byteCount
+        newestForgotten = max(newestForgotten, run.id.index)
+        if run.hasEndedRecently(change) {
+            earlyEvictionMilliseconds = max(earlyEvictionMilliseconds, run.rememberedUntil(change.limits))
         }
+        changes?.forgotten.append(run)
+        change.effects.append(.forgotten(run.id.index))
         if order.count > 2 * runs.count + 1_000 { order.removeAll { runs[$0] == nil } }
-    }
-
-    /// It has something to tell other runs yet, or a client has not got the answer to its start, and may repeat it.
-    private func isNeeded(_ index: LogIndex?, _ change: borrowing Change) -> Bool {
-        guard let run = index.flatMap({ runs[$0] }) else { return false }
-        if !run.state.outbox.isEmpty { return true }
-        return change.now &- run.state.closedMilliseconds <= Int64(change.limits.rememberedRequestMilliseconds)
     }
 
     func insert(_ run: Execution) {
@@ -331,29 +344,14 @@ public final class ExecutionMachine {
 
     public func count(of status: WorkflowStatus) -> Int { status == .running ? runningCount : endedCounts[status] ?? 0 }
 
-    // MARK: - Limits
-
-    /// What is not needed to end runs is refused when the state is full.
-    func requireSpace(_ change: borrowing Change, share: Int = 8) throws(ExecutionRejection) {
-        guard byteCount + change.otherByteCount < change.limits.stateByteCountMax / 8 * share else {
-            throw .exhausted("the workflows take \(byteCount) bytes: try again when some have ended")
-        }
-    }
-
-    func requirePlace(replacing count: Int = 0, _ change: borrowing Change) throws(ExecutionRejection) {
-        guard runningCount - count < change.limits.runningCountMax else {
-            throw .exhausted("\(runningCount) workflows are running; at most \(change.limits.runningCountMax) may be")
-        }
-        // Runs in flight keep the last eighth to come to their ends in.
-        try requireSpace(change, share: 7)
-    }
-
     // MARK: - Finding runs
 
     /// The newest run of a workflow id, when no run id is given.
     public func run(workflowID: String, runID: String = "") -> Execution? {
         if runID.isEmpty { return newest[UTF8Key(workflowID)] }
-        guard let run = runsByID[runID], workflowID.isEmpty || run.request.workflowID == workflowID else { return nil }
+        guard let run = runsByID[runID], workflowID.isEmpty || rules.isSame(run.request.workflowID, workflowID) else {
+            return nil
+        }
         return run
     }
 
@@ -412,12 +410,12 @@ public final class ExecutionMachine {
     public func hasSameState(as other: ExecutionMachine, compared: LogIndex = 0) -> Bool {
         guard runs.count == other.runs.count, newestForgotten == other.newestForgotten,
             searchAttributes == other.searchAttributes, keepsFunctions == other.keepsFunctions,
-            resetPieces == other.resetPieces
+            resetPieces == other.resetPieces, storedState == other.storedState
         else { return false }
         return runs.allSatisfy { index, run in
             if !run.isRunning, run.state.closedIndex <= compared { return true }
             guard let theirs = other.runs[index] else { return false }
-            return run.state == theirs.state && run.history == theirs.history
+            return run.wholeState == theirs.wholeState && run.history == theirs.history
         }
     }
 

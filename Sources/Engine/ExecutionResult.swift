@@ -7,6 +7,8 @@ public enum ExecutionEffect: Equatable, Sendable {
     case workflowTaskQueued(LogIndex)
     /// An attempt of an activity waits for a worker.
     case activityQueued(LogIndex, scheduledEventID: Int64)
+    /// An attempt that waited for a worker waits no more.
+    case activityWithdrawn(LogIndex, scheduledEventID: Int64)
     /// A worker has the task: the one whose poll or offer has this request id.
     case handedOut(requestID: String, TaskToken)
     case changed(LogIndex)
@@ -14,6 +16,13 @@ public enum ExecutionEffect: Equatable, Sendable {
     case forgotten(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
     case updateRejected(LogIndex, updateID: String, failure: [UInt8])
+    /// The update has broken its workflow task; nothing is left of it.
+    case updateAborted(LogIndex, updateID: String)
+    /// The tasks that entries after this one hand out take the query along.
+    case queryAnnounced(LogIndex, queryID: String, query: [UInt8], at: LogIndex)
+    case queriesAnswered(LogIndex, [String: Temporal.WorkflowQueryResult])
+    /// The worker could not send its answer to a task that had queries.
+    case queriesTooLarge(LogIndex)
 
     public var isForgotten: Bool { if case .forgotten = self { true } else { false } }
 }
@@ -42,7 +51,13 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case invalid(String)
     case exhausted(String)
     case precondition(String)
+    /// The workflow task of the run fails again and again.
+    case notReady(String)
+    /// The run is trying to end, or to complete a task at all, and takes no signal meanwhile.
+    case closing
     case alreadyStarted(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
+    /// The last run of the workflow id has ended, and the start's policy forbids another one.
+    case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
     case outdated
 }

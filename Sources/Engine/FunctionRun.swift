@@ -122,18 +122,18 @@ extension Execution {
                 change)
         }
         if end > 0 {
-            state.timers.append(PendingTimer(timerID: timerID, startedEventID: history.count, fireMilliseconds: end))
+            timers.append(PendingTimer(timerID: timerID, startedEventID: history.count, fireMilliseconds: end))
         }
         functionEffects.append(.waiting(id))
     }
 
     /// A signal that came in time ends the timer of the wait for it.
     func cancelWaitTimers(_ change: borrowing Change) {
-        let old = state.timers.filter { timer in
+        let old = timers.filter { timer in
             HistoryEvent.position(of: timer.timerID).flatMap { function?.record(at: $0) }?.isPending == false
         }
         for timer in old {
-            state.timers.removeAll { $0.timerID == timer.timerID }
+            if let place = timers.place(ofEvent: timer.startedEventID) { timers.remove(at: place) }
             append(
                 .timerCanceledEventAttributes(
                     .init(timerID: timer.timerID, startedEventID: timer.startedEventID, identity: "raftoral")), change)

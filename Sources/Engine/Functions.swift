@@ -28,6 +28,7 @@ extension ExecutionMachine {
         otherRun: (_ workflowID: String) -> RunID? = { _ in nil }
     ) -> (result: CommandResult, effects: [ExecutionEffect]) {
         var change = makeChange(context, limits, otherByteCount: otherByteCount)
+        if rules.recoversWhenFull { evictEndedRuns(&change) }
         let result: CommandResult
         do throws(CommandRejection) { result = try perform(command, &change, otherRun) } catch {
             result = .refused(error)
@@ -130,7 +131,7 @@ extension ExecutionMachine {
         try limits.require(.runningCount, runningCount + 1, max: limits.runningCountMax)
         // Runs in flight keep the last eighth to come to their ends in.
         try limits.require(
-            .stateByteCount, byteCount + change.otherByteCount + WorkflowRun.byteCount(of: start),
+            .stateByteCount, byteCountForStarts(change) + WorkflowRun.byteCount(of: start),
             max: limits.stateByteCountMax / 8 * 7)
         let command = ExecutionCommand.Start(
             runID: change.makeRunID(start.workflowID),
@@ -152,12 +153,22 @@ extension ExecutionMachine {
         _ record: HistoryEvent, in run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> HistoryEvent? {
         if let known = try function.known(record) { return known }
-        try change.limits.check(record, of: function, stateByteCount: byteCount + change.otherByteCount)
+        try check(record, of: run, function, &change)
         update(run, &change) { run, change in
             run.add(record, change)
             return .done
         }
         return nil
+    }
+
+    /// On a full cluster the run may use its allowance.
+    func check(
+        _ record: HistoryEvent, of run: Execution, _ function: WorkflowRun, _ change: inout Change
+    ) throws(CommandRejection) {
+        let used = usedByteCount(change)
+        let isFull = used + record.byteCount > change.limits.stateByteCountMax
+        let isAllowed = isFull && overdraw(record.byteCount, run, &change)
+        try change.limits.check(record, of: function, stateByteCount: isAllowed ? 0 : used)
     }
 
     /// The run, when `epoch` is its current one and it is not over.

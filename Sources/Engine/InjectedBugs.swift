@@ -9,6 +9,12 @@ public struct EngineInjectedBugs: Sendable {
     public var forgetsSignals = false
     /// Earlier owners of a function's run may continue.
     public var ignoresEpochs = false
+    /// Signals may spoil one workflow task after the other.
+    public var neverProtectsTasks = false
+    /// An update that breaks its workflow task comes with the next one again.
+    public var keepsBreakingUpdates = false
+    /// A run knows only the last 16 signals of the runs before it.
+    public var forgetsSignalsOfEarlierRuns = false
 
     public init() {}
 }

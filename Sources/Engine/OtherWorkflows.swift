@@ -46,7 +46,7 @@ extension Execution {
                     workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
                     control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
             change, userMetadata: metadata)
-        state.outbox.append(
+        send(
             OutgoingMessage(initiatedEventID: initiatedID, content: .signal(signal)))
     }
 
@@ -61,7 +61,7 @@ extension Execution {
                     workflowExecution: cancel.execution, control: cancel.control,
                     childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
             change, userMetadata: metadata)
-        state.outbox.append(
+        send(
             OutgoingMessage(initiatedEventID: initiatedID, content: .cancel(cancel)))
     }
 }
@@ -71,7 +71,9 @@ extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes {
 }
 
 extension OutgoingMessage {
-    var payloadByteCount: Int {
+    var byteCount: Int { 200 + payloadByteCount }
+
+    private var payloadByteCount: Int {
         switch content {
         case .startChild(let child): child.input.count + child.header.count
         case .signal(let signal): signal.input.count + signal.header.count

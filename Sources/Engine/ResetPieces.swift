@@ -31,7 +31,7 @@ public struct ResetPieces: Equatable {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(own.byteCount)
         for piece in own { bytes += piece.content }
-        guard bytes.count == reset.pieceByteCount, let whole = try? ForgottenRuns(decoding: bytes) else {
+        guard bytes.count == reset.pieceByteCount, let whole = try? ForgottenRuns(stored: bytes) else {
             throw .outdated
         }
         return whole.runs + reset.forgotten
@@ -61,7 +61,7 @@ extension ExecutionRejection {
 extension ForgottenRun {
     /// The run that a reset goes back in.
     public init(base run: Execution) {
-        self.init(run: run.id.index, state: run.state.encoded(), history: run.history.bytes)
+        self.init(run: run.id.index, state: run.wholeState.encoded(), history: run.history.bytes)
     }
 
     /// Of a run that continued the base run, a reset needs only what it applies again, and which run came next.

@@ -58,10 +58,13 @@ extension ExecutionState {
         case .timerCanceledEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
         case .workflowExecutionSignaledEventAttributes(let signal):
             if !signal.requestID.isEmpty { signalRequestIDs.append(signal.requestID) }
+        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
+            didAttach(options.attachedRequestID, eventID: id)
         case .workflowExecutionCancelRequestedEventAttributes: isCancelRequested = true
         case .upsertWorkflowSearchAttributesEventAttributes(let upsert):
-            merge(upsert.searchAttributes?.indexedFields ?? [:])
-        case .workflowPropertiesModifiedEventAttributes(let modified): merge(memo: modified.upsertedMemo?.fields ?? [:])
+            request.merge(upsert.searchAttributes?.indexedFields ?? [:])
+        case .workflowPropertiesModifiedEventAttributes(let modified):
+            request.merge(memo: modified.upsertedMemo?.fields ?? [:])
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
             children.append(
                 PendingChild(

@@ -12,7 +12,7 @@ extension ExecutionMachine {
             throw .invalid("WorkflowId is not set on request.")
         }
         let newest = run(workflowID: workflowID)
-        if let newest, !request.requestID.isEmpty, newest.state.resetRequestID == request.requestID {
+        if let newest, !request.requestID.isEmpty, rules.isSame(newest.state.resetRequestID, request.requestID) {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
         let chain = try chain(of: reset, forgotten)
@@ -33,7 +33,7 @@ extension ExecutionMachine {
             update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
         // The end of a run makes the machine forget others, and children of this one may be among them.
-        change.forgets = false
+        change.evicts = false
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
             update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
@@ -44,11 +44,12 @@ extension ExecutionMachine {
             run.failTask(at: point, of: base, request.reason, change)
             for later in chain {
                 for id in (later === base ? finishID : 1)...later.history.count {
-                    guard let event = later.history.event(id)?.attributes else { continue }
-                    if later === base { run.reapply(answer: event, change) }
-                    if request.reapplies(event.eventType) { run.reapply(input: event, change) }
+                    guard let event = later.history.event(id), let attributes = event.attributes else { continue }
+                    if later === base { run.reapply(answer: attributes, change) }
+                    if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
                 }
             }
+            run.didChangeOutbox()
             for child in run.state.children { report(child, to: run, &change) }
             run.scheduleWorkflowTask(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
@@ -62,7 +63,7 @@ extension ExecutionMachine {
         var forgotten = forgotten.compactMap { run in
             try? Execution(
                 StoredExecution(
-                    index: run.run, state: ExecutionState(decoding: run.state), firstEventID: 1, events: run.history),
+                    index: run.run, state: ExecutionState(stored: run.state), firstEventID: 1, events: run.history),
                 group: group)
         }[...]
         let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
@@ -175,6 +176,9 @@ extension Execution {
             root: state.root, lastCompletionResult: state.lastCompletionResult,
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
         for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
+        restored.resetPoints = state.resetPoints.filter {
+            $0.runID != state.runID || $0.firstWorkflowTaskCompletedID < finishID
+        }
         return restored
     }
 
@@ -186,7 +190,9 @@ extension Execution {
             }
             restored.outbox[place] = state.outbox.remove(at: own)
         }
+        didChangeOutbox()
         state.resetRun = change.index
+        if change.rules.recordsDetails { state.resetRunID = restored.runID }
         return .done
     }
 
@@ -197,6 +203,7 @@ extension Execution {
         let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
         if state.firstRunID == base.state.firstRunID {
             state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
+            didChangeOutbox()
         }
         return result
     }
@@ -204,7 +211,9 @@ extension Execution {
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {
         var failed = Temporal.WorkflowTaskFailedEventAttributes(
             scheduledEventID: point.scheduledEventID, startedEventID: point.startedEventID ?? 0, cause: .resetWorkflow,
-            failure: Temporal.Failure(message: reason).encoded(), identity: ExecutionMachine.identity,
+            failure: Temporal.Failure(
+                message: reason, failureInfo: change.rules.recordsDetails ? .resetWorkflowFailureInfo([]) : nil
+            ).encoded(), identity: ExecutionMachine.identity,
             baseRunID: base.state.runID,
             newRunID: state.runID)
         if point.startedEventID == nil {
@@ -227,19 +236,19 @@ extension Execution {
     }
 
     /// A signal, or an update, which is validated and carried out again.
-    fileprivate func reapply(input: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+    fileprivate func reapply(input: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change) {
         let bytes: [UInt8]
         switch input {
         case .workflowExecutionSignaledEventAttributes(let signal):
-            if !signal.requestID.isEmpty { state.signalRequestIDs.append(signal.requestID) }
-            append(input, change)
+            remember(signal: signal.requestID, change)
+            append(input, change, links: links)
             return
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
         default: return
         }
         guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
-            !state.updates.contains(where: { $0.updateID == updateID })
+            !knowsUpdate(updateID, change.rules)
         else { return }
         let eventID = append(
             .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)

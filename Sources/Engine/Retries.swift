@@ -26,6 +26,9 @@ extension Temporal.RetryPolicy {
         return policy
     }
 
+    /// Of its list of error types, in memory.
+    var typeByteCount: Int { nonRetryableErrorTypes.reduce(0) { $0 + 16 + $1.utf8.count } }
+
     /// The wait after attempt `attempt` has failed.
     func delay(after attempt: Int32) -> Int64 {
         var delay = Double(initialInterval.milliseconds)
@@ -41,20 +44,20 @@ extension Temporal.RetryPolicy {
 }
 
 extension PendingActivity {
-    func nextAttempt(after failure: [UInt8], now: Int64) -> RetryDecision {
+    func nextAttempt(after failure: [UInt8], now: Int64, _ rules: Rules) -> RetryDecision {
         guard let policy = attributes.retryPolicy else { return .never(.retryPolicyNotSet) }
-        let timeout = attributes.scheduleToCloseTimeout.milliseconds
-        return policy.nextAttempt(
-            after: attempt, failure, now: now, end: timeout == 0 ? 0 : scheduledMilliseconds + timeout)
+        return policy.nextAttempt(after: attempt, failure, now: now, end: closeDeadlineMilliseconds, rules)
     }
 }
 
 extension Temporal.RetryPolicy {
     /// - Parameter end: no attempt begins at this time or later; 0: whenever.
-    func nextAttempt(after attempt: Int32, _ failure: [UInt8], now: Int64, end: Int64) -> RetryDecision {
+    func nextAttempt(after attempt: Int32, _ failure: [UInt8], now: Int64, end: Int64, _ rules: Rules) -> RetryDecision
+    {
         var delay = delay(after: attempt)
-        let info = (try? Temporal.Failure(decoding: failure))?.failureInfo
-        switch info {
+        let read =
+            rules.readsAllFailures ? Temporal.Failure(reading: failure) : try? Temporal.Failure(decoding: failure)
+        switch read?.failureInfo {
         case .canceledFailureInfo, .terminatedFailureInfo: return .never(.nonRetryableFailure)
         case .applicationFailureInfo(let application):
             if application.nonRetryable || nonRetryableErrorTypes.contains(application.type) {
@@ -65,6 +68,8 @@ extension Temporal.RetryPolicy {
         case .timeoutFailureInfo(let timeout)
         where nonRetryableErrorTypes.contains("TemporalTimeout:" + timeout.timeoutType.name):
             return .never(.nonRetryableFailure)
+        case .timeoutFailureInfo(let timeout) where rules.readsAllFailures:
+            if ![.startToClose, .heartbeat].contains(timeout.timeoutType) { return .never(.timeout) }
         default: break
         }
         if maximumAttempts > 0, attempt >= maximumAttempts { return .never(.maximumAttemptsReached) }

@@ -6,19 +6,29 @@ extension ExecutionMachine {
         _ start: ExecutionCommand.Start, _ change: inout Change, _ otherRun: (String) -> RunID?
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = start.request
+        // Those of a child were checked with its parent's command.
+        if rules.checksSearchAttributes, start.parent == nil,
+            let reason = request.searchAttributes?.problem(searchAttributes)
+        {
+            throw .invalid(reason)
+        }
         let last = run(workflowID: request.workflowID)
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
-            if let updateID = start.update?.request?.meta?.updateID, last.knowsUpdate(updateID) {
+            if let updateID = start.update?.request?.meta?.updateID, last.knowsUpdate(updateID, rules) {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
-            if let signal = start.signal, last.state.signalRequestIDs.contains(signal.requestID) {
+            if let signal = start.signal, last.knowsSignal(signal.requestID, rules) {
+                return .started(last.id.index, runID: last.state.runID, isNew: false)
+            }
+            if start.signal == nil, last.hasAttached(request.requestID) {
+                try admit(start.update, to: last, &change)
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             let isFirstRun = last.state.runID == last.state.firstRunID
             // A first run that is open knows all its signals, so this one is new.
             let hasNewSignal = start.signal?.requestID.isEmpty == false && isFirstRun && last.isRunning
-            if !request.requestID.isEmpty, last.request.requestID == request.requestID, !hasNewSignal {
+            if !request.requestID.isEmpty, rules.isSame(last.request.requestID, request.requestID), !hasNewSignal {
                 try admit(start.update, to: last, &change)
                 let eager = last.state.workflowTask.flatMap {
                     $0.startedIndex == last.id.index ? last.token(of: $0) : nil
@@ -30,7 +40,9 @@ extension ExecutionMachine {
             if last.isRunning {
                 if let result = try meet(last, start, &change) { return result }
             } else if !request.mayReuse(last.state.status) {
-                throw last.alreadyStarted
+                throw .alreadyEnded(
+                    workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID,
+                    firstRunID: last.state.firstRunID)
             }
         }
         if let result = try meetForgotten(start) { return result }
@@ -38,7 +50,7 @@ extension ExecutionMachine {
             throw .alreadyStarted(workflowID: request.workflowID, runID: "\(other)", startRequestID: "")
         }
         guard runs[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
-        // The place of a child is asked for before its parent's workflow task is completed.
+        // A child has waited for its place.
         if start.parent == nil { try requirePlace(change) }
         return try begin(start, &change)
     }
@@ -49,16 +61,24 @@ extension ExecutionMachine {
             && run(workflowID: workflowID) == nil
     }
 
+    /// Likewise, or whether the start may repeat that of a run which has left memory early.
+    public func needsFormerRun(_ start: ExecutionCommand.Start) -> Bool {
+        let mayRepeat = earlyEvictionMilliseconds > 0 && start.parent == nil
+        return needsFormerRun(
+            start.request.workflowID, mayRepeat ? .rejectDuplicate : start.request.workflowIDReusePolicy)
+    }
+
     private func meetForgotten(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
         let request = start.request
-        guard needsFormerRun(request.workflowID, request.workflowIDReusePolicy) else { return nil }
+        guard needsFormerRun(start) else { return nil }
         guard let former = start.former, former.knownIndex >= newestForgotten else { throw .outdated }
         guard former.status != .unspecified else { return nil }
-        if !request.requestID.isEmpty, former.requestID == request.requestID {
+        if rules.recoversWhenFull, former.isJoined { return .started(former.run, runID: former.runID, isNew: false) }
+        if !request.requestID.isEmpty, rules.isSame(former.requestID, request.requestID) {
             return .started(former.run, runID: former.runID, isNew: true)
         }
         if request.mayReuse(former.status) { return nil }
-        throw .alreadyStarted(
+        throw .alreadyEnded(
             workflowID: request.workflowID, runID: former.runID, startRequestID: former.requestID)
     }
 
@@ -86,10 +106,21 @@ extension ExecutionMachine {
         guard start.signal != nil || start.request.workflowIDConflictPolicy == .useExisting else {
             throw run.alreadyStarted
         }
+        if rules.recoversWhenFull, start.signal != nil || start.update != nil || start.request.onConflictOptions != nil
+        {
+            let size = (start.signal?.input.count ?? 0) + (start.update?.request?.input.count ?? 0)
+            try requireSpace(for: size, in: run, &change)
+        }
         if let signal = start.signal {
             try update(run, &change) { run, change throws(ExecutionRejection) in
                 run.endBackoff(change)
                 return try run.signal(signal, &change)
+            }
+        }
+        if let options = start.request.onConflictOptions {
+            try update(run, &change) { run, change throws(ExecutionRejection) in
+                try run.attach(start.request, options, &change)
+                return .done
             }
         }
         try admit(start.update, to: run, &change)
@@ -115,14 +146,15 @@ extension ExecutionMachine {
             function: start.function)
         let run = insert(state, change)
         return try update(run, &change) { run, change throws(ExecutionRejection) in
-            var attributes = run.startAttributes(start.request)
+            var attributes = run.startAttributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
             attributes.eagerExecutionAccepted = isEager
             run.append(
-                .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata)
+                .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata,
+                links: start.request.links)
             if let signal = start.signal {
-                if !signal.requestID.isEmpty { run.state.signalRequestIDs = [signal.requestID] }
-                run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change)
+                run.remember(signal: signal.requestID, change)
+                run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change, links: signal.links)
             }
             run.scheduleWorkflowTask(&change)
             if let update = start.update { try run.admit(update, &change) }
@@ -148,6 +180,12 @@ extension Execution {
     /// Of the tree of children in which it is.
     public var root: Temporal.WorkflowExecution { state.root ?? execution }
 
+    /// Whether the start has reached this run before without having begun it.
+    public func wasJoined(by start: ExecutionCommand.Start, _ rules: Rules) -> Bool {
+        if let updateID = start.update?.request?.meta?.updateID, knowsUpdate(updateID, rules) { return true }
+        return start.signal.map { knowsSignal($0.requestID, rules) } ?? hasAttached(start.request.requestID)
+    }
+
     fileprivate var alreadyStarted: ExecutionRejection {
         .alreadyStarted(
             workflowID: request.workflowID, runID: state.runID, startRequestID: request.requestID,
@@ -155,7 +193,7 @@ extension Execution {
     }
 
     func startAttributes(
-        _ request: Temporal.StartWorkflowExecutionRequest
+        _ request: Temporal.StartWorkflowExecutionRequest, _ rules: Rules
     ) -> Temporal.WorkflowExecutionStartedEventAttributes {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
         let runTimeout = shorter(request.workflowRunTimeout.milliseconds, executionTimeout)
@@ -170,10 +208,12 @@ extension Execution {
                 ? .init(limit: runTimeout) : .init(milliseconds: runTimeout),
             workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
             originalExecutionRunID: state.runID, identity: request.identity, firstExecutionRunID: state.firstRunID,
-            retryPolicy: request.retryPolicy, attempt: state.attempt,
+            retryPolicy: rules.recordsDetails ? request.retryPolicy?.filled : request.retryPolicy,
+            attempt: state.attempt,
             workflowExecutionExpirationTime: executionTimeout == 0
                 ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
-            cronSchedule: request.cronSchedule, firstWorkflowTaskBackoff: Temporal.Duration(limit: delay),
+            cronSchedule: request.cronSchedule,
+            firstWorkflowTaskBackoff: rules.recordsDetails ? .init(milliseconds: delay) : .init(limit: delay),
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
             header: request.header, workflowID: request.workflowID,
             rootWorkflowExecution: state.root, priority: request.priority)
@@ -189,6 +229,8 @@ extension Temporal.StartWorkflowExecutionRequest {
             kept.header = []
         }
         kept.requestEagerExecution = false
+        kept.links = []
+        kept.onConflictOptions = nil
         return kept
     }
 

@@ -32,7 +32,7 @@ extension ExecutionMachine {
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header
-            var start = run.startAttributes(request)
+            var start = run.startAttributes(request, change.rules)
             start.continuedExecutionRunID = successor.former
             start.initiator = successor.initiator
             start.continuedFailure = successor.failure
@@ -74,15 +74,19 @@ extension Execution {
             kept.memo = try? Temporal.Memo(decoding: start.memo)
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
         }
+        let signalCount = recentSignalCount(change)
         let state = ExecutionState(
             runID: makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
-            nextAttempt: 1, signalRequestIDs: self.state.signalRequestIDs.suffix(Self.endedSignalCountMax),
+            nextAttempt: 1, signalRequestIDs: self.state.signalRequestIDs.suffix(signalCount),
             firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
             chainExpiresMilliseconds: self.state.chainExpiresMilliseconds, attempt: attempt,
             parent: self.state.parent, root: self.state.root, lastCompletionResult: result,
             resetRequestID: self.state.resetRequestID,
             executionMilliseconds: change.now + delay,
-            function: self.state.function?.successor)
+            function: self.state.function?.successor,
+            signalMilliseconds: self.state.signalMilliseconds.suffix(signalCount),
+            inheritedSignalCount: change.rules.keepsRecentSignals ? Int64(signalCount) : 0,
+            resetPoints: self.state.resetPoints)
         return Successor(
             state: state, input: request.input, header: request.header, former: self.state.runID, initiator: initiator,
             failure: failure)
@@ -138,7 +142,7 @@ extension Execution {
         let scheduled = nextByCron(failure: failure, result: state.lastCompletionResult, change)
         guard let policy = request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
         let decision = policy.nextAttempt(
-            after: state.attempt, failure, now: change.now, end: state.chainExpiresMilliseconds)
+            after: state.attempt, failure, now: change.now, end: state.chainExpiresMilliseconds, change.rules)
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
         let next = successor(
             request, attempt: state.attempt + 1, after: delay, .retry, failure: failure,
@@ -192,7 +196,8 @@ extension Execution {
                     workflowTaskCompletedEventID: completedID,
                     backoffStartInterval: asked.backoffStartInterval,
                     header: asked.header, memo: asked.memo?.encoded() ?? [],
-                    searchAttributes: asked.searchAttributes?.encoded() ?? [], inheritBuildID: asked.inheritBuildID)),
+                    searchAttributes: (change.rules.recordsDetails ? next.searchAttributes : asked.searchAttributes)?
+                        .encoded() ?? [], inheritBuildID: asked.inheritBuildID)),
             change)
     }
 }

@@ -47,24 +47,28 @@ extension Execution {
     /// With the events that the pending task has without a place in the history.
     public var visibleEventCount: Int64 { history.count + Int64(unstoredTaskEvents.count) }
 
-    public func token(of task: PendingWorkflowTask) -> TaskToken {
-        TaskToken(run: id.index, scheduledEventID: task.scheduledEventID, startedIndex: task.startedIndex)
-    }
-
-    public func token(of activity: PendingActivity) -> TaskToken {
-        TaskToken(run: id.index, scheduledEventID: activity.scheduledEventID, startedIndex: activity.startedIndex)
-    }
-
     /// For a worker that has taken the workflow task. Nil: it has ended already.
+    /// - Parameter waiting: queries by their ids. Those that do not fit are left for the next task.
+    /// - Parameter otherByteCount: of the rest of the answer in which the task travels.
     public func workflowTaskAnswer(
-        _ token: TaskToken, hasCache: Bool, queries: [String: [UInt8]] = [:]
+        _ token: TaskToken, hasCache: Bool, queries waiting: [(id: String, query: [UInt8])] = [],
+        beside otherByteCount: Int = 0
     ) -> Temporal.PollWorkflowTaskQueueResponse? {
-        guard let task = state.workflowTask, task.startedIndex == token.startedIndex,
-            task.scheduledEventID == token.scheduledEventID
-        else { return nil }
+        guard state.workflowTask?.startedIndex == token.startedIndex, let task = try? workflowTask(token) else {
+            return nil
+        }
         let first = hasCache ? state.previousStartedEventID + 1 : 1
         let messages = updateMessages(for: task)
-        let page = page(from: first, beside: messages.reduce(0) { $0 + ($1.body?.value.count ?? 0) })
+        var byteCount = messages.reduce(otherByteCount) { $0 + ($1.body?.value.count ?? 0) }
+        var queries: [String: [UInt8]] = [:]
+        for (id, query) in waiting {
+            let size = 16 + id.utf8.count + query.count
+            guard byteCount + size + history.slice(from: first, through: first).count <= Validation.answerByteCountMax
+            else { continue }
+            byteCount += size
+            queries[id] = query
+        }
+        let page = page(from: first, beside: byteCount)
         return Temporal.PollWorkflowTaskQueueResponse(
             taskToken: token.encoded(), workflowExecution: execution, workflowType: request.workflowType,
             previousStartedEventID: state.previousStartedEventID, startedEventID: visibleEventCount,
@@ -95,9 +99,7 @@ extension Execution {
     /// For a worker that has taken the activity. Nil: it has ended already.
     public func activityTaskAnswer(_ token: TaskToken) -> Temporal.PollActivityTaskQueueResponse? {
         guard
-            let activity = state.activities.first(where: {
-                $0.scheduledEventID == token.scheduledEventID && $0.startedIndex == token.startedIndex
-            }),
+            let activity = place(ofActivity: token).map({ activities[$0] }),
             case .activityTaskScheduledEventAttributes(let scheduled)? = history.event(token.scheduledEventID)?
                 .attributes
         else { return nil }
@@ -111,6 +113,14 @@ extension Execution {
             scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
             heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
-            priority: activity.attributes.priority)
+            priority: Temporal.Priority.merge(activity.attributes.priority, into: request.priority))
+    }
+}
+
+extension Temporal.Priority {
+    /// What `own` leaves open is inherited. Joined encodings are read as one message (protobuf's "Encoding", "Last One Wins").
+    static func merge(_ own: [UInt8], into inherited: [UInt8]) -> [UInt8] {
+        if own.isEmpty || inherited.isEmpty { return own.isEmpty ? inherited : own }
+        return (try? Self(decoding: inherited + own))?.encoded() ?? own
     }
 }

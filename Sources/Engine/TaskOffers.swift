@@ -10,7 +10,7 @@ extension ExecutionMachine {
             switch effect {
             case .workflowTaskQueued(let index):
                 guard let run = runs[index], let task = run.state.workflowTask, task.startedIndex == 0,
-                    let place = offers.firstIndex(where: run.isWorkflowTask(for:))
+                    let place = offers.firstIndex(where: { run.isWorkflowTask(for: $0, rules) })
                 else { continue }
                 let offer = offers.remove(at: place)
                 let start = ExecutionCommand.StartWorkflowTask(
@@ -22,9 +22,9 @@ extension ExecutionMachine {
                 if result != nil { change.effects.removeAll { $0 == effect } }
             case .activityQueued(let index, let scheduledEventID):
                 guard let run = runs[index],
-                    let activity = run.state.activities.first(where: { $0.scheduledEventID == scheduledEventID }),
+                    let activity = run.activities.element(ofEvent: scheduledEventID),
                     let place = offers.firstIndex(where: {
-                        $0.isForActivities && $0.queue == activity.attributes.taskQueue?.name
+                        $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")
                     })
                 else { continue }
                 let offer = offers.remove(at: place)
@@ -53,25 +53,26 @@ extension ExecutionMachine {
 extension Execution {
     /// The poll that the task belongs to gets it under a new token.
     func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> ExecutionResult {
-        if (try? workflowTask(token)) != nil {
-            state.workflowTask?.startedIndex = change.index
-            state.workflowTask?.startedMilliseconds = change.now
-        } else {
-            let place = try activity(ActivityTarget(token: token))
-            state.activities[place].startedIndex = change.index
-            state.activities[place].startedMilliseconds = change.now
-            state.activities[place].heartbeatMilliseconds = change.now
+        let (index, now, check) = (change.index, change.now, makeTokenCheck(change))
+        if var task = try? workflowTask(token) {
+            (task.startedIndex, task.startedMilliseconds, task.tokenCheck) = (index, now, check)
+            state.workflowTask = task
+            return .task(self.token(of: task))
         }
-        return .task(
-            TaskToken(run: id.index, scheduledEventID: token.scheduledEventID, startedIndex: change.index))
+        let place = try activity(ActivityTarget(token: token), change.rules)
+        activities.modify(place) {
+            ($0.startedIndex, $0.startedMilliseconds, $0.tokenCheck) = (index, now, check)
+            $0.heartbeatMilliseconds = now
+        }
+        return .task(self.token(of: activities[place]))
     }
 
     /// Whether the worker polls the queue in which the workflow task waits.
-    fileprivate func isWorkflowTask(for offer: TaskOffer) -> Bool {
+    fileprivate func isWorkflowTask(for offer: TaskOffer, _ rules: Rules) -> Bool {
         if offer.isForActivities { return false }
         if let sticky = state.sticky?.workerTaskQueue?.name {
-            return offer.isFromStickyQueue && offer.queue == sticky
+            return offer.isFromStickyQueue && rules.isSame(offer.queue, sticky)
         }
-        return !offer.isFromStickyQueue && offer.queue == request.taskQueue?.name
+        return !offer.isFromStickyQueue && rules.isSame(offer.queue, request.taskQueue?.name ?? "")
     }
 }

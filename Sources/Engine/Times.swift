@@ -37,3 +37,56 @@ extension Optional<Temporal.Duration> {
 
 /// The shorter of two spans of which 0 stands for no limit.
 func shorter(_ one: Int64, _ other: Int64) -> Int64 { one == 0 ? other : other == 0 ? one : min(one, other) }
+
+// Events repeat the durations of requests. One beyond the range of protobuf's Duration would keep clients from writing the history as
+// JSON, so it is shortened before it is proposed.
+
+extension Optional<Temporal.Duration> {
+    fileprivate mutating func shorten() {
+        guard let span = self, span.seconds > Temporal.Duration.secondsMax || span.nanos > 999_999_999,
+            span.seconds >= 0
+        else { return }
+        self = Temporal.Duration(milliseconds: span.milliseconds)
+    }
+}
+
+extension Temporal.RetryPolicy {
+    fileprivate mutating func shortenDurations() {
+        initialInterval.shorten()
+        maximumInterval.shorten()
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    public mutating func shortenDurations() {
+        workflowExecutionTimeout.shorten()
+        workflowRunTimeout.shorten()
+        retryPolicy?.shortenDurations()
+    }
+}
+
+extension Temporal.ActivityOptions {
+    public mutating func shortenDurations() { retryPolicy?.shortenDurations() }
+}
+
+extension Temporal.Command {
+    public mutating func shortenDurations() {
+        switch attributes {
+        case .startTimerCommandAttributes(var timer):
+            timer.startToFireTimeout.shorten()
+            attributes = .startTimerCommandAttributes(timer)
+        case .scheduleActivityTaskCommandAttributes(var activity) where activity.retryPolicy != nil:
+            activity.retryPolicy?.shortenDurations()
+            attributes = .scheduleActivityTaskCommandAttributes(activity)
+        case .startChildWorkflowExecutionCommandAttributes(var child):
+            child.workflowExecutionTimeout.shorten()
+            child.retryPolicy?.shortenDurations()
+            attributes = .startChildWorkflowExecutionCommandAttributes(child)
+        case .continueAsNewWorkflowExecutionCommandAttributes(var next):
+            next.backoffStartInterval.shorten()
+            next.retryPolicy?.shortenDurations()
+            attributes = .continueAsNewWorkflowExecutionCommandAttributes(next)
+        default: return
+        }
+    }
+}

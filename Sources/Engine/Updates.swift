@@ -12,12 +12,12 @@ extension Execution {
     ) throws(ExecutionRejection) {
         let request = asked.request ?? Temporal.Request()
         let updateID = request.meta?.updateID ?? ""
-        if state.updates.contains(where: { $0.updateID == updateID && (isRunning || $0.acceptedEventID > 0) }) {
+        if let place = place(ofUpdate: updateID, change.rules), isRunning || state.updates[place].acceptedEventID > 0 {
             return
         }
         guard isRunning else { throw .notFound("workflow execution already completed") }
         if isTaskFailing {
-            throw .precondition("Unable to perform workflow execution update due to Workflow Task in failed state.")
+            throw .notReady("Unable to perform workflow execution update due to Workflow Task in failed state.")
         }
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
@@ -31,33 +31,56 @@ extension Execution {
             throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
         }
         // The waiting updates travel with the first event, at least.
-        let waiting = state.updates.reduce(request.input.count) { $0 + ($1.request?.input.count ?? 0) }
+        let waiting = request.input.count + waitingUpdateByteCount
         guard isFunction || waiting + history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax else {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
         state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
-        endBackoff(change)
+        if isFunction || !change.rules.discardsTasksSafely { endBackoff(change) }
         if isFunction { return try accept(request, updateID, &change) }
-        // The first task has to stay, whatever becomes of the update.
+        // A first task that is due has to stay, whatever becomes of the update.
         scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
     }
 
+    /// The open ones are the last ones.
+    private func place(ofUpdate updateID: String, _ rules: Rules) -> Int? {
+        state.updates.indices.last { rules.isSame(state.updates[$0].updateID, updateID) }
+    }
+
     /// A run that has ended knows those that were completed.
-    func knowsUpdate(_ updateID: String) -> Bool {
-        state.updates.contains { $0.updateID == updateID && (isRunning || $0.completedEventID > 0) }
+    func knowsUpdate(_ updateID: String, _ rules: Rules) -> Bool {
+        place(ofUpdate: updateID, rules).map { isRunning || state.updates[$0].completedEventID > 0 } ?? false
     }
 
-    /// Those that come with a task which is handed out by the entry `index`: it is handed out after all else that the entry does.
-    func updates(through index: LogIndex) -> some Sequence<WorkflowUpdate> {
-        state.updates.lazy.filter { $0.request != nil && $0.admittedIndex <= index }
+    /// Those that come with a task that is out: it is handed out after all else that its entry does.
+    func updates(with task: PendingWorkflowTask) -> [WorkflowUpdate] {
+        let waiting = state.updates.filter { $0.request != nil && $0.admittedIndex <= task.startedIndex }
+        guard let suspect = waiting.first(where: \.isSuspect) else { return waiting }
+        // Those of a reset are in the history, so the worker sees them in any case.
+        return waiting.filter { $0.admittedEventID > 0 } + [suspect]
     }
 
-    func hasUpdates(after index: LogIndex) -> Bool {
-        state.updates.contains { $0.request != nil && $0.admittedIndex > index }
+    /// Some have not been accepted yet.
+    var hasWaitingUpdates: Bool { state.updates.contains { $0.request != nil } }
+
+    var waitingUpdateByteCount: Int { state.updates.reduce(0) { $0 + ($1.request?.input.count ?? 0) } }
+
+    /// The task has broken. An update that came with it alone fails; several are tried one by one. False: there was none.
+    func abortUpdates(of task: PendingWorkflowTask, _ change: inout Change) -> Bool {
+        guard change.rules.abortsUpdates, !change.injectedBugs.keepsBreakingUpdates else { return false }
+        let updateIDs = updates(with: task).filter { $0.admittedEventID == 0 }.map(\.updateID)
+        for updateID in updateIDs {
+            guard let place = place(ofUpdate: updateID, change.rules) else { continue }
+            state.updates[place].isSuspect = true
+            guard updateIDs.count == 1 else { continue }
+            state.updates.remove(at: place)
+            change.effects.append(.updateAborted(id.index, updateID: updateID))
+        }
+        return !updateIDs.isEmpty
     }
 
     func updateMessages(for task: PendingWorkflowTask) -> [Temporal.Message] {
-        updates(through: task.startedIndex).filter { $0.admittedEventID == 0 }.map { update in
+        updates(with: task).filter { $0.admittedEventID == 0 }.map { update in
             Temporal.Message(
                 id: update.updateID + "/request", protocolInstanceID: update.updateID,
                 body: Temporal.AnyValue(
@@ -69,39 +92,47 @@ extension Execution {
 
     // MARK: - Answers of workers
 
-    func problem(in messages: [Temporal.Message], _ commands: [Temporal.Command]) -> CommandProblem? {
+    func problem(in messages: [Temporal.Message], _ commands: [Temporal.Command], _ rules: Rules) -> CommandProblem? {
         func bad(_ reason: String) -> CommandProblem {
             CommandProblem(cause: .badUpdateWorkflowExecutionMessage, reason: reason)
         }
-        var accepted: Set<String> = []
+        var (accepted, answered) = (Set<Int>(), Set<Int>())
         for message in messages {
             guard let answer = UpdateAnswer(message) else { return bad("message '\(message.id)' cannot be read") }
             let id = message.protocolInstanceID
-            let update = state.updates.first { $0.updateID == id }
+            let place = place(ofUpdate: id, rules) ?? -1
+            let update = place < 0 ? nil : state.updates[place]
+            // A second outcome would be stored, too.
+            if rules.boundsState, answered.contains(place) { return bad("update '\(id)' has its outcome already") }
             switch answer {
             case .acceptance:
-                guard update?.request != nil, accepted.insert(id).inserted else {
+                guard update?.request != nil, accepted.insert(place).inserted else {
                     return bad("update '\(id)' does not wait to be accepted")
                 }
-            case .response:
+                continue
+            case .response(let response):
                 let isOpen =
-                    accepted.remove(id) != nil || update.map { $0.request == nil && $0.completedEventID == 0 } ?? false
+                    accepted.remove(place) != nil
+                    || update.map { $0.request == nil && $0.completedEventID == 0 } ?? false
                 guard isOpen else { return bad("update '\(id)' does not wait for its end") }
+                if rules.boundsState, response.outcome.count > Validation.eventByteCountMax {
+                    return bad("the outcome of update '\(id)' exceeds size limit.")
+                }
             case .rejection: guard update?.request != nil else { return bad("update '\(id)' does not wait") }
             }
+            answered.insert(place)
         }
-        for command in commands {
-            guard case .protocolMessageCommandAttributes(let named) = command.attributes else { continue }
-            guard messages.contains(where: { $0.id == named.messageID }) else {
-                return bad("there is no message '\(named.messageID)'")
-            }
-        }
+        let named = commands.compactMap(\.messageID)
+        guard !named.isEmpty else { return nil }
+        let known = Set(messages.map(\.id))
+        if let unknown = named.first(where: { !known.contains($0) }) { return bad("there is no message '\(unknown)'") }
+        if rules.boundsState, Set(named).count < named.count { return bad("two commands name the same message") }
         return nil
     }
 
     func apply(_ message: Temporal.Message, _ change: inout Change) {
         guard let answer = UpdateAnswer(message),
-            let place = state.updates.firstIndex(where: { $0.updateID == message.protocolInstanceID })
+            let place = place(ofUpdate: message.protocolInstanceID, change.rules)
         else { return }
         // A run that has ended takes no more events.
         guard isRunning || answer.isRejection else { return }
@@ -134,6 +165,7 @@ extension Execution {
 
     /// Those that came with the task, and of which the worker says nothing.
     func reject(unanswered updateIDs: [String], _ change: inout Change) {
+        guard !updateIDs.isEmpty else { return }
         let failure = Temporal.Failure(
             message:
                 "Workflow Update is rejected because it wasn't processed by worker. Probably, Workflow Update is not supported by the worker.",
@@ -141,7 +173,7 @@ extension Execution {
             failureInfo: .applicationFailureInfo(
                 Temporal.ApplicationFailureInfo(type: "UnprocessedUpdate", nonRetryable: true)))
         for id in updateIDs {
-            guard let place = state.updates.firstIndex(where: { $0.updateID == id && $0.acceptedEventID == 0 }) else {
+            guard let place = place(ofUpdate: id, change.rules), state.updates[place].acceptedEventID == 0 else {
                 continue
             }
             reject(place, failure.encoded(), &change)
@@ -164,8 +196,8 @@ public enum UpdateStage: Equatable, Sendable {
 }
 
 extension Execution {
-    public func stage(ofUpdate updateID: String) -> UpdateStage {
-        guard let update = state.updates.first(where: { $0.updateID == updateID }) else { return .unknown }
+    public func stage(ofUpdate updateID: String, _ rules: Rules) -> UpdateStage {
+        guard let update = place(ofUpdate: updateID, rules).map({ state.updates[$0] }) else { return .unknown }
         if update.completedEventID > 0 {
             guard
                 case .workflowExecutionUpdateCompletedEventAttributes(let end)? =

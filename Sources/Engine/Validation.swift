@@ -9,6 +9,12 @@ public enum Validation {
     static let nameByteCountMax = 1_000
     /// Of all payloads in one answer. The rest of gRPC's 4 MiB is for its other fields.
     public static let answerByteCountMax = (4 << 20) - (64 << 10)
+    /// Of all payloads in one event, so that a page or a task with only that event can be sent.
+    static let eventByteCountMax = answerByteCountMax - (64 << 10)
+    /// Of the list of error types in a retry policy, with 16 bytes for each.
+    static let errorTypeByteCountMax = 64 << 10
+    static let linkCountMax = 10
+    static let linkByteCountMax = 4_000
 
     public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {
         byteCount > payloadByteCountMax ? "\(field) size exceeds limit." : nil
@@ -16,6 +22,31 @@ public enum Validation {
 
     public static func name(_ text: String?, _ field: String) -> String? {
         (text?.utf8.count ?? 0) > nameByteCountMax ? "\(field) length exceeds limit." : nil
+    }
+
+    public static func queue(_ text: String) -> String? {
+        text.isEmpty ? "TaskQueue is not set on request." : name(text, "TaskQueue")
+    }
+
+    public static func links(_ links: [[UInt8]]) -> String? {
+        if links.count > linkCountMax {
+            return "cannot attach more than \(linkCountMax) links per request, got \(links.count)"
+        }
+        return links.first { $0.count > linkByteCountMax }.map {
+            "link exceeds allowed size of \(linkByteCountMax), got \($0.count)"
+        }
+    }
+
+    static func errorTypes(_ policy: Temporal.RetryPolicy?) -> String? {
+        guard let byteCount = policy?.typeByteCount, byteCount > errorTypeByteCountMax else { return nil }
+        return
+            "NonRetryableErrorTypes take \(byteCount) bytes on retry policy; at most \(errorTypeByteCountMax) are allowed."
+    }
+
+    private static func event(_ byteCount: Int) -> String? {
+        guard byteCount > eventByteCountMax else { return nil }
+        return
+            "Input, header, memo and metadata of \(byteCount) bytes exceed size limit of \(eventByteCountMax) together."
     }
 
     static func duration(_ span: Temporal.Duration?, _ field: String) -> String? {
@@ -57,13 +88,13 @@ public enum Validation {
                 "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
-        return name(start.requestID, "RequestId") ?? run(start)
+        return name(start.requestID, "RequestId") ?? run(start) ?? links(start.links) ?? bounds(of: start)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
         if signal.signalName.isEmpty { return "SignalName is not set on request." }
         return name(signal.signalName, "SignalName") ?? name(signal.requestID, "RequestId")
-            ?? payload(signal.input.count)
+            ?? payload(signal.input.count) ?? event(signal.input.count + signal.header.count) ?? links(signal.links)
     }
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
@@ -86,7 +117,47 @@ public enum Validation {
         return names ?? timeouts ?? waits ?? sizes
     }
 
+    private static func bounds(of run: Temporal.StartWorkflowExecutionRequest) -> String? {
+        errorTypes(run.retryPolicy) ?? event(run.byteCount)
+    }
+
     // MARK: - Commands
+
+    /// The limits that hold from protocol level 7 on.
+    static func bounds(of command: Temporal.Command) -> CommandProblem? {
+        let metadata = command.userMetadata.count
+        let (cause, reason): (Temporal.WorkflowTaskFailedCause, String?) =
+            switch command.attributes {
+            case .scheduleActivityTaskCommandAttributes(let asked):
+                (
+                    .badScheduleActivityAttributes,
+                    errorTypes(asked.retryPolicy) ?? event(metadata + asked.input.count + asked.header.count)
+                )
+            case .startChildWorkflowExecutionCommandAttributes(let child):
+                (
+                    .badStartChildExecutionAttributes,
+                    errorTypes(child.retryPolicy) ?? event(metadata + child.request.byteCount)
+                )
+            case .continueAsNewWorkflowExecutionCommandAttributes(let next):
+                (.badContinueAsNewAttributes, bounds(of: next.request))
+            case .signalExternalWorkflowExecutionCommandAttributes(let signal):
+                (
+                    .badSignalWorkflowExecutionAttributes,
+                    name(signal.signalName, "SignalName") ?? event(metadata + signal.input.count + signal.header.count)
+                )
+            case .recordMarkerCommandAttributes(let marker):
+                (
+                    .badRecordMarkerAttributes,
+                    event(
+                        marker.details.reduce(metadata + marker.header.count + marker.failure.count) {
+                            $0 + $1.key.utf8.count + $1.value.count
+                        })
+                )
+            case .cancelWorkflowExecutionCommandAttributes(let end): (.payloadsTooLarge, event(end.details.count))
+            default: (.payloadsTooLarge, event(metadata))
+            }
+        return reason.map { CommandProblem(cause: cause, reason: $0) }
+    }
 
     /// What is wrong with the command, whatever the state of its run.
     static func command(_ command: Temporal.Command) -> CommandProblem? {
@@ -102,14 +173,7 @@ public enum Validation {
         case .startChildWorkflowExecutionCommandAttributes(let child):
             bad(.badStartChildExecutionAttributes, run(child.request))
         case .continueAsNewWorkflowExecutionCommandAttributes(let next):
-            bad(
-                .badContinueAsNewAttributes,
-                run(
-                    .init(
-                        workflowType: next.workflowType, taskQueue: next.taskQueue, input: next.input,
-                        workflowRunTimeout: next.workflowRunTimeout, workflowTaskTimeout: next.workflowTaskTimeout,
-                        retryPolicy: next.retryPolicy, cronSchedule: next.cronSchedule, memo: next.memo,
-                        searchAttributes: next.searchAttributes, workflowStartDelay: next.backoffStartInterval)))
+            bad(.badContinueAsNewAttributes, run(next.request))
         case .signalExternalWorkflowExecutionCommandAttributes(let signal):
             bad(
                 .badSignalWorkflowExecutionAttributes,
@@ -138,5 +202,15 @@ public enum Validation {
             ?? duration(asked.heartbeatTimeout, "HeartbeatTimeout")
         if let reason = names ?? schedule ?? attempt { return reason }
         return policy(asked.retryPolicy) ?? payload(asked.input.count)
+    }
+}
+
+extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes {
+    /// The same start as a client asks for it.
+    fileprivate var request: Temporal.StartWorkflowExecutionRequest {
+        .init(
+            workflowType: workflowType, taskQueue: taskQueue, input: input, workflowRunTimeout: workflowRunTimeout,
+            workflowTaskTimeout: workflowTaskTimeout, retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo,
+            searchAttributes: searchAttributes, header: header, workflowStartDelay: backoffStartInterval)
     }
 }

@@ -33,9 +33,13 @@ extension Execution {
     func scheduleWorkflowTask(
         _ change: inout Change, originalMilliseconds: Int64? = nil, isSpeculative: Bool = false
     ) {
-        guard isRunning, state.workflowTask == nil, change.now >= state.firstTaskMilliseconds else { return }
+        guard isRunning, state.workflowTask == nil else { return }
+        // An update gets a task before the run's time has come. The delay continues if the worker rejects it.
+        let isEarly = change.now < state.firstTaskMilliseconds
+        if isEarly, !change.rules.discardsTasksSafely || !hasWaitingUpdates { return }
         if isFunction { return beginFunction() }
-        state.firstTaskMilliseconds = 0
+        if !isEarly { state.firstTaskMilliseconds = 0 }
+        let isSpeculative = isSpeculative || isEarly
         let attempt = max(1, state.nextAttempt)
         let queue =
             state.sticky?.workerTaskQueue ?? Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal)
@@ -124,13 +128,14 @@ extension Execution {
         guard var task = state.workflowTask else { invariantBroken("a task was found") }
         task.startedIndex = change.index
         task.startedMilliseconds = change.now
+        task.tokenCheck = makeTokenCheck(change)
         task.identity = identity
         task.requestID = requestID
         task.historyByteCount = Int64(history.bytes.count)
         task.suggestsContinueAsNew =
             history.count >= Self.suggestedEventCountMax || history.bytes.count >= Self.suggestedByteCountMax
         state.workflowTask = task
-        return TaskToken(run: id.index, scheduledEventID: task.scheduledEventID, startedIndex: change.index)
+        return token(of: task)
     }
 
     private static var suggestedEventCountMax: Int64 { 4_096 }
@@ -155,13 +160,6 @@ extension Execution {
         return .done
     }
 
-    func workflowTask(_ token: TaskToken) throws(ExecutionRejection) -> PendingWorkflowTask {
-        guard let task = state.workflowTask, token.startedIndex > 0, task.startedIndex == token.startedIndex,
-            task.scheduledEventID == token.scheduledEventID
-        else { throw .notFound("Workflow task not found.") }
-        return task
-    }
-
     // MARK: - Completion
 
     func completeWorkflowTask(
@@ -170,25 +168,19 @@ extension Execution {
         let task = try workflowTask(completion.token)
         let request = completion.request
         let problem =
-            problem(in: request.commands) ?? problem(in: request.messages, request.commands)
+            problem(in: request.commands, change) ?? problem(in: request.messages, request.commands, change.rules)
             ?? problem(in: completion.functions)
-        if let problem {
-            // A worker that does the same again is left to its timeout, which grows.
-            if task.attempt > 1 { throw .invalid(problem.reason) }
-            fail(task, problem.cause, serverFailure(problem.reason), identity: request.identity, &change)
-            return .refused(.invalid(problem.reason))
-        }
-        restoreTimers(that: request.commands.compactMap(\.cancelledTimerID), change)
-        if request.commands.last?.isClosing == true,
-            !state.bufferedEvents.isEmpty,
+        if let problem { return try refuse(task, problem, identity: request.identity, &change) }
+        restoreTimers(cancelledBy: request.commands, change)
+        if request.commands.last?.isClosing == true, !state.bufferedEvents.isEmpty,
             !change.injectedBugs.closesOverUnseenEvents
         {
-            fail(task, .unhandledCommand, serverFailure("UnhandledCommand"), identity: request.identity, &change)
-            return .refused(.invalid("UnhandledCommand"))
+            return refuseEnd(task, identity: request.identity, &change)
         }
-        if task.isSpeculative, request.isOnlyRejection, state.bufferedEvents.isEmpty {
-            return drop(task, request, &change)
-        }
+        state.spoiltTaskCount = 0
+        if change.rules.carriesQueries { report(request.queryResults, of: task, &change) }
+        let delivered = updates(with: task).map(\.updateID)
+        if mayDiscard(task, request, change.rules) { return discard(request, delivered, &change) }
         let ids = storeEvents(of: task, change)
         let completedID = append(
             .workflowTaskCompletedEventAttributes(
@@ -197,19 +189,22 @@ extension Execution {
                     binaryChecksum: request.binaryChecksum, workerVersion: request.build,
                     sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)),
             change)
+        if change.rules.recordsDetails { addResetPoint(request, completedID, change) }
         state.previousStartedEventID = ids.started
         state.workflowTask = nil
+        state.firstTaskMilliseconds = 0
         state.nextAttempt = 1
         state.sticky = request.stickyQueue
-        let delivered = updates(through: task.startedIndex).map(\.updateID)
         var outcome = CommandOutcome()
+        let messages = request.messagesByID
         for command in request.commands where isRunning {
-            if let message = request.message(of: command) {
+            if let message = command.messageID.flatMap({ messages[$0] }) {
                 apply(message, &change)
             } else {
                 apply(command, completedID, &outcome, &change)
             }
         }
+        if outcome.changesRequest { didChangeRequest() }
         nameFunctions(completion.functions)
         for message in request.messagesWithoutCommand { apply(message, &change) }
         // An update that the worker ignores would end the backoff of one retry or cron run after the other.
@@ -217,23 +212,54 @@ extension Execution {
         guard isRunning else { return .completed(next: nil, activities: []) }
         let hasNews = flushBufferedEvents(change)
         if hasNews || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
-        if hasUpdates(after: task.startedIndex) { scheduleWorkflowTask(&change, isSpeculative: true) }
+        if hasWaitingUpdates { scheduleWorkflowTask(&change, isSpeculative: true) }
         let activities = startEagerly(outcome.eagerActivities, identity: request.identity, &change)
         return .completed(next: startNext(for: request, &change), activities: activities)
     }
 
+    /// The next task brings the events of a discarded one again. Older SDKs cannot take them twice, and many are not worth it.
+    private func mayDiscard(
+        _ task: PendingWorkflowTask, _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ rules: Rules
+    ) -> Bool {
+        guard task.isSpeculative, request.isOnlyRejection, state.bufferedEvents.isEmpty else { return false }
+        let eventCountMax: Int64 = request.capabilities?.discardSpeculativeWorkflowTaskWithEvents == true ? 10 : 0
+        return !rules.discardsTasksSafely || history.count - (state.previousStartedEventID + 1) <= eventCountMax
+    }
+
     /// The worker rejects all that the task was made for: it forgets the task, as the history does.
-    private func drop(
-        _ task: PendingWorkflowTask, _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ change: inout Change
+    private func discard(
+        _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ delivered: [String], _ change: inout Change
     ) -> ExecutionResult {
         state.workflowTask = nil
-        state.sticky = request.stickyQueue
+        // No worker has a run in its cache whose first task is still to come.
+        let isFirst = state.previousStartedEventID == 0
+        state.sticky = isFirst ? nil : request.stickyQueue
         for message in request.messages { apply(message, &change) }
-        reject(unanswered: updates(through: task.startedIndex).map(\.updateID), &change)
-        if hasUpdates(after: task.startedIndex) { scheduleWorkflowTask(&change, isSpeculative: true) }
+        reject(unanswered: delivered, &change)
+        if hasWaitingUpdates { scheduleWorkflowTask(&change, isSpeculative: true) }
+        // The delay may have ended meanwhile.
+        if isFirst { scheduleWorkflowTask(&change) }
         return .completed(
-            next: startNext(for: request, &change), activities: [], resetEventID: state.previousStartedEventID)
+            next: isFirst ? nil : startNext(for: request, &change), activities: [],
+            resetEventID: state.previousStartedEventID)
     }
+
+    /// Operators reset to the first task that a bad build has completed.
+    private func addResetPoint(
+        _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ completedID: Int64, _ change: borrowing Change
+    ) {
+        guard let build = request.build?.buildID, !build.isEmpty, Validation.name(build, "BuildId") == nil,
+            !state.resetPoints.contains(where: { $0.buildID == build })
+        else { return }
+        if state.resetPoints.count == Self.resetPointCountMax { state.resetPoints.removeFirst() }
+        state.resetPoints.append(
+            Temporal.ResetPointInfo(
+                binaryChecksum: request.workerVersionStamp == nil ? build : "", runID: state.runID,
+                firstWorkflowTaskCompletedID: completedID, createTime: Temporal.Timestamp(milliseconds: change.now),
+                resettable: true, buildID: build))
+    }
+
+    private static var resetPointCountMax: Int { 20 }
 
     /// Whoever starts the run works on it at once.
     func startFirstTask(identity: String, _ change: inout Change) -> TaskToken? {
@@ -243,81 +269,32 @@ extension Execution {
     }
 
     /// A timer that fired while the worker cancelled it has not fired.
-    private func restoreTimers(that cancelled: [String], _ change: borrowing Change) {
+    private func restoreTimers(cancelledBy commands: [Temporal.Command], _ change: borrowing Change) {
+        guard state.bufferedEvents.contains(where: { $0.attributes?.firedTimerID != nil }) else { return }
+        let cancelled = commands.compactMap(\.cancelledTimerID)
+        var kept: [Temporal.HistoryEvent] = []
         for event in state.bufferedEvents {
-            guard case .timerFiredEventAttributes(let fired) = event.attributes, cancelled.contains(fired.timerID)
+            guard case .timerFiredEventAttributes(let fired) = event.attributes,
+                cancelled.contains(where: { [rules = change.rules] in rules.isSame($0, fired.timerID) })
             else {
+                kept.append(event)
                 continue
             }
-            state.timers.append(
+            timers.append(
                 PendingTimer(timerID: fired.timerID, startedEventID: fired.startedEventID, fireMilliseconds: change.now)
             )
         }
-        state.bufferedEvents.removeAll { $0.attributes?.firedTimerID.map(cancelled.contains) ?? false }
+        state.bufferedEvents = kept
     }
 
-    /// A worker that has the run in its cache gets the next task with the answer.
+    /// The worker has the run at hand, and gets the next task with the answer.
     private func startNext(
         for request: Temporal.RespondWorkflowTaskCompletedRequest, _ change: inout Change
     ) -> TaskToken? {
-        guard request.returnNewWorkflowTask, state.sticky != nil, state.workflowTask != nil else { return nil }
+        guard request.returnNewWorkflowTask, state.sticky != nil || change.rules.fillsAnswers, state.workflowTask != nil
+        else { return nil }
         change.effects.removeAll { $0 == .workflowTaskQueued(id.index) }
         return handOut(identity: request.identity, requestID: "\(change.index)", change)
-    }
-
-    // MARK: - Failure
-
-    func failWorkflowTask(
-        _ failure: ExecutionCommand.FailWorkflowTask, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let task = try workflowTask(failure.token)
-        fail(task, failure.request.cause, failure.request.failure, identity: failure.request.identity, &change)
-        return .done
-    }
-
-    private func serverFailure(_ message: String) -> [UInt8] {
-        Temporal.Failure(
-            message: message, source: "Server", failureInfo: .serverFailureInfo(Temporal.ServerFailureInfo())
-        ).encoded()
-    }
-
-    private func fail(
-        _ task: PendingWorkflowTask, _ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8], identity: String,
-        _ change: inout Change
-    ) {
-        endInVain(task, &change) { ids in
-            .workflowTaskFailedEventAttributes(
-                Temporal.WorkflowTaskFailedEventAttributes(
-                    scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
-                    identity: identity))
-        }
-    }
-
-    func failWorkflowTask(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String, _ change: inout Change) {
-        guard let task = state.workflowTask else { return }
-        fail(task, cause, serverFailure(reason), identity: task.identity, &change)
-    }
-
-    func timeOutWorkflowTask(_ change: inout Change) {
-        guard let task = state.workflowTask else { return }
-        endInVain(task, &change) { ids in
-            .workflowTaskTimedOutEventAttributes(
-                Temporal.WorkflowTaskTimedOutEventAttributes(
-                    scheduledEventID: ids.scheduled, startedEventID: ids.started, timeoutType: .startToClose))
-        }
-    }
-
-    /// Further attempts leave nothing in the history, so that their number has no bound.
-    private func endInVain(
-        _ task: PendingWorkflowTask, _ change: inout Change,
-        _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
-    ) {
-        if task.attempt == 1 { append(event(storeEvents(of: task, change)), change) }
-        state.workflowTask = nil
-        // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
-        if state.sticky != nil { state.sticky = nil } else { state.nextAttempt = task.attempt + 1 }
-        if flushBufferedEvents(change) { state.nextAttempt = 1 }
-        scheduleWorkflowTask(&change, originalMilliseconds: task.originalScheduledMilliseconds)
     }
 }
 
@@ -336,14 +313,14 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
             && messages.allSatisfy { UpdateAnswer($0)?.isRejection ?? false }
     }
 
-    /// The message whose place among the commands this command marks.
-    fileprivate func message(of command: Temporal.Command) -> Temporal.Message? {
-        guard case .protocolMessageCommandAttributes(let named) = command.attributes else { return nil }
-        return messages.first { $0.id == named.messageID }
+    /// Of several with one id the first.
+    fileprivate var messagesByID: [String: Temporal.Message] {
+        messages.isEmpty ? [:] : Dictionary(messages.map { ($0.id, $0) }) { first, _ in first }
     }
 
     fileprivate var messagesWithoutCommand: [Temporal.Message] {
-        let named = Set(commands.compactMap { message(of: $0)?.id })
+        guard !messages.isEmpty else { return [] }
+        let named = Set(commands.compactMap(\.messageID))
         return messages.filter { !named.contains($0.id) }
     }
 }

@@ -2,9 +2,9 @@
 /// interface is hidden behind `@_spi(Injected)`, and nothing else sets it.
 @_spi(Injected)
 public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
-    public let rawValue: UInt16
+    public let rawValue: UInt32
 
-    public init(rawValue: UInt16) { self.rawValue = rawValue }
+    public init(rawValue: UInt32) { self.rawValue = rawValue }
 
     /// Reads are answered from whatever this node knows.
     public static let readsWithoutBarrier = NodeInjectedBugs(rawValue: 1 << 0)
@@ -38,4 +38,18 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let keepsTasksOfDeadPolls = NodeInjectedBugs(rawValue: 1 << 14)
     /// A signal that is sent again counts again.
     public static let forgetsSignals = NodeInjectedBugs(rawValue: 1 << 15)
+    /// Signals may spoil one workflow task after the other.
+    public static let neverProtectsTasks = NodeInjectedBugs(rawValue: 1 << 16)
+    /// An update that breaks its workflow task comes with the next one again.
+    public static let keepsBreakingUpdates = NodeInjectedBugs(rawValue: 1 << 17)
+    /// A run knows only the last 16 signals of the runs before it.
+    public static let forgetsSignalsOfEarlierRuns = NodeInjectedBugs(rawValue: 1 << 18)
+    /// A query waits for a moment without any workflow task.
+    public static let queriesWaitForIdleness = NodeInjectedBugs(rawValue: 1 << 19)
+    /// A poll whose task has ended before it was sent is neither answered nor queued again.
+    public static let forgetsPolls = NodeInjectedBugs(rawValue: 1 << 20)
+    /// A task stays in the queue of one worker as long as that worker polls now and then.
+    public static let ignoresStickyTimeouts = NodeInjectedBugs(rawValue: 1 << 21)
+    /// Tasks that have ended stay in their queues, and use up their rates.
+    public static let keepsDeadTasks = NodeInjectedBugs(rawValue: 1 << 22)
 }

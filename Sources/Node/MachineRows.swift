@@ -77,19 +77,25 @@ extension WorkflowGroupMachine {
         batch.blob = machine.storedSettings
         fillExecutions(of: &batch, replacesAll: batch.replacesMachine)
         batch.handedOverRuns = changes.handedOver
-        batch.schemaVersion =
-            executions.keepsFunctions
-            ? StateBatch.functionsSchemaVersion : !executions.isUnused ? 3 : machine.settings != nil ? 2 : 1
+        batch.schemaVersion = schemaVersion
         batch.origins = machine.originWindows().map { StoredProposals(node: $0.node, window: $0.window) }
     }
 }
 
 extension WorkflowGroupMachine {
+    /// The oldest that can hold the state, so that the programs of the cluster's level can read it.
+    private var schemaVersion: Int64 {
+        if executions.storedState != nil { return StateBatch.engineSchemaVersion }
+        if executions.keepsFunctions { return StateBatch.functionsSchemaVersion }
+        return !executions.isUnused ? 3 : machine.settings != nil ? 2 : 1
+    }
+
     private func fillExecutions(of batch: inout StateBatch, replacesAll: Bool) {
         let changes = executions.takeChanges(isWhole: replacesAll)
         batch.executions = changes.changed.map(StoredExecutionRow.init)
         batch.forgottenExecutions = changes.forgotten
         batch.newestForgottenExecution = executions.newestForgotten
+        batch.engine = executions.storedState?.encoded()
         batch.resetPieces = executions.resetPieces.all
         batch.searchAttributes = executions.searchAttributes.mapValues(\.rawValue)
     }
@@ -110,7 +116,7 @@ extension StoredExecution {
     init(_ row: StoredExecutionRow) throws(ImpossibleContent) {
         do throws(DecodingFailure) {
             self.init(
-                index: row.index, state: try ExecutionState(decoding: row.state), firstEventID: row.firstEventID,
+                index: row.index, state: try ExecutionState(stored: row.state), firstEventID: row.firstEventID,
                 events: row.events)
         } catch {
             throw ImpossibleContent("the state of run \(row.index): \(error.description)")
@@ -121,7 +127,7 @@ extension StoredExecution {
 extension StoredRun {
     /// What the views of a backup show of the run of a function.
     static let ofFunction: BackupFile.FunctionReader = { row, events throws(StorageError) in
-        guard let state = try? ExecutionState(decoding: row.state), state.function != nil else { return nil }
+        guard let state = try? ExecutionState(stored: row.state), state.function != nil else { return nil }
         var row = row
         row.events = try events()
         guard let found = try? Execution(StoredExecution(row), group: .firstWorkflows).wholeFunction else { return nil }

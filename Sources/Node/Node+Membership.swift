@@ -30,6 +30,7 @@ extension Node {
             guard group.isLeader else { continue }
             reassignRuns(of: group, now: now)
             reconcileSettings(of: group)
+            reconcileRules(of: group)
         }
     }
 

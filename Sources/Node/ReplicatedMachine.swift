@@ -49,7 +49,7 @@ final class ProposedCommand {
 extension ProposedCommand.Content {
     fileprivate init(_ input: Command.Execution) throws(DecodingFailure) {
         self = .execution(
-            try ExecutionCommand(decoding: input.command),
+            try ExecutionCommand(stored: input.command),
             offers: input.offers.compactMap { try? TaskOffer(decoding: $0) })
     }
 
@@ -180,10 +180,16 @@ final class WorkflowGroupMachine: ReplicatedMachine {
             return (.execution(.done), effects + self.adopt(adopt, context))
         }
         if executions.isUnused { wantsStoring = true }
+        if case .raiseLevel = command { wantsStoring = true }
         let (result, more) = executions.apply(
             command, context, machine.limits, otherByteCount: machine.stateByteCount,
             offers: offers, otherRun: runningElsewhere)
         return (.execution(result), effects + take(more))
+    }
+
+    /// When the engine needs an entry, even if no run has a deadline.
+    var housekeepingMilliseconds: Int64? {
+        executions.housekeepingMilliseconds(machine.limits, otherByteCount: machine.stateByteCount)
     }
 
     /// The running run of the old machine with this workflow id.
@@ -206,9 +212,10 @@ final class WorkflowGroupMachine: ReplicatedMachine {
     }
 
     /// What a new cluster begins with: settings from its first node's configuration.
-    func begin(requestKey: SipKey, at milliseconds: Int64, keepsFunctions: Bool) {
+    func begin(requestKey: SipKey, at milliseconds: Int64, level: UInt32) {
         machine.use(MachineSettings(limits, requestKey: requestKey), at: milliseconds)
-        if keepsFunctions { executions.keepFunctions() }
+        if level >= Version.rulesLevel { executions.restore(MachineState(level: level)) }
+        if level >= Version.functionsLevel { executions.keepFunctions() }
     }
 
     var preparation: @Sendable (StoredState) throws(ImpossibleContent) -> PreparedState {
@@ -220,6 +227,12 @@ final class WorkflowGroupMachine: ReplicatedMachine {
                 group: group, rows, newestForgotten: stored.newestForgottenExecution,
                 searchAttributes: stored.searchAttributes, resetPieces: stored.resetPieces)
             if stored.schemaVersion >= StateBatch.functionsSchemaVersion { executions.keepFunctions() }
+            if stored.schemaVersion >= StateBatch.engineSchemaVersion {
+                guard let state = stored.engine.flatMap({ try? MachineState(stored: $0) }) else {
+                    throw ImpossibleContent("the state of the engine is missing or cannot be read")
+                }
+                executions.restore(state)
+            }
             return PreparedState(
                 content: .workflows(try WorkflowMachine(content, group: group, limits: limits), executions))
         }
@@ -242,6 +255,9 @@ final class WorkflowGroupMachine: ReplicatedMachine {
         executions.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
         executions.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         executions.injectedBugs.ignoresEpochs = injectedBugs.contains(.ignoresEpochs)
+        executions.injectedBugs.neverProtectsTasks = injectedBugs.contains(.neverProtectsTasks)
+        executions.injectedBugs.keepsBreakingUpdates = injectedBugs.contains(.keepsBreakingUpdates)
+        executions.injectedBugs.forgetsSignalsOfEarlierRuns = injectedBugs.contains(.forgetsSignalsOfEarlierRuns)
         machine.trackChanges()
         executions.trackChanges()
     }

@@ -8,9 +8,11 @@ public enum FieldReader {
     /// Unpacks `bytes` into an arena and reads what came out.
     @inlinable
     public static func decode<Value: ProtobufMessage>(
-        _ bytes: UnsafeRawBufferPointer
+        _ bytes: UnsafeRawBufferPointer, isStored: Bool = false
     ) throws(DecodingFailure) -> Value {
-        let (raw, arena) = try unpack(bytes, Value.protobufName) { UnsafeMutableRawPointer(Value.unpack($0, $1)) }
+        let (raw, arena) = try unpack(bytes, Value.protobufName, isStored: isStored) {
+            UnsafeMutableRawPointer(Value.unpack($0, $1))
+        }
         defer { arena.release() }
         return try Value(raw: raw.assumingMemoryBound(to: Value.Raw.self))
     }
@@ -18,11 +20,11 @@ public enum FieldReader {
     /// The part that is compiled once, and not for each message. The caller releases the arena.
     @usableFromInline @inline(never)
     static func unpack(
-        _ bytes: UnsafeRawBufferPointer, _ message: StaticString,
+        _ bytes: UnsafeRawBufferPointer, _ message: StaticString, isStored: Bool,
         by unpack: (UnsafeMutablePointer<ProtobufCAllocator>, UnsafeBufferPointer<UInt8>) -> UnsafeMutableRawPointer?
     ) throws(DecodingFailure) -> (raw: UnsafeMutableRawPointer, arena: UnsafeMutablePointer<ProtobufArena>) {
         let budget = CodecLimits.decodingByteCountMin + bytes.count * CodecLimits.decodingByteCountPerInputByte
-        let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: budget)
+        let arena = UnsafeMutablePointer<ProtobufArena>.take(budget: isStored ? .max : budget)
         var allocator = ProtobufCAllocator(arena)
         if let raw = unpack(&allocator, bytes.assumingMemoryBound(to: UInt8.self)) { return (raw, arena) }
         defer { arena.release() }

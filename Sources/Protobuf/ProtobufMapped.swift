@@ -20,6 +20,17 @@ public protocol ProtobufMessage: ProtobufMapped, WireMessage {
     ) -> UnsafeMutablePointer<Raw>?
 }
 
+extension ProtobufMessage {
+    /// Reads what a node has encoded, without the memory budget of `init(decoding:)`. That budget follows the length of the input,
+    /// so a part of a request that has passed it may exceed it alone.
+    @inlinable
+    public init(stored bytes: [UInt8]) throws(DecodingFailure) {
+        self = try bytes.span.withUnsafeBytes { (bytes) throws(DecodingFailure) in
+            try FieldReader.decode(bytes, isStored: true)
+        }
+    }
+}
+
 /// A generated enumeration. Numbers of a later version of the contract are kept, and sent on as they came.
 public protocol ProtobufEnum: Hashable, Sendable {
     init(rawValue: Int32)

@@ -63,6 +63,10 @@ public enum ExecutionCommand: ComparedByEncoding {
     case resetPiece(ExecutionCommand.ResetPiece)
     /// Likewise.
     case resetStickyQueue(ExecutionCommand.ResetStickyQueue)
+    /// From protocol level 7 on.
+    case raiseLevel(ExecutionCommand.RaiseLevel)
+    /// Likewise.
+    case announceQuery(ExecutionCommand.AnnounceQuery)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -104,6 +108,8 @@ extension ExecutionCommand: ProtobufMessage {
         case 22: self = .adoptFunctions(try FieldReader.present(raw.pointee.adopt_functions, "raftoral.engine.ExecutionCommand.adopt_functions"))
         case 23: self = .resetPiece(try FieldReader.present(raw.pointee.reset_piece, "raftoral.engine.ExecutionCommand.reset_piece"))
         case 24: self = .resetStickyQueue(try FieldReader.present(raw.pointee.reset_sticky_queue, "raftoral.engine.ExecutionCommand.reset_sticky_queue"))
+        case 25: self = .raiseLevel(try FieldReader.present(raw.pointee.raise_level, "raftoral.engine.ExecutionCommand.raise_level"))
+        case 26: self = .announceQuery(try FieldReader.present(raw.pointee.announce_query, "raftoral.engine.ExecutionCommand.announce_query"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -182,6 +188,12 @@ extension ExecutionCommand: ProtobufMessage {
         case .resetStickyQueue(let value):
             raw.pointee.command_case.rawValue = 24
             raw.pointee.reset_sticky_queue = writer.present(value)
+        case .raiseLevel(let value):
+            raw.pointee.command_case.rawValue = 25
+            raw.pointee.raise_level = writer.present(value)
+        case .announceQuery(let value):
+            raw.pointee.command_case.rawValue = 26
+            raw.pointee.announce_query = writer.present(value)
         }
     }
 }
@@ -193,11 +205,18 @@ public struct TaskToken: ComparedByEncoding {
     public var scheduledEventID: Int64
     /// The log entry that handed the task out.
     public var startedIndex: LogIndex
+    /// From protocol level 7 on.
+    /// of the namespace and the workflow id.
+    public var workflowHash: UInt64
+    /// As the task has it.
+    public var check: UInt64
 
-    public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, startedIndex: LogIndex = 0) {
+    public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, startedIndex: LogIndex = 0, workflowHash: UInt64 = 0, check: UInt64 = 0) {
         self.run = run
         self.scheduledEventID = scheduledEventID
         self.startedIndex = startedIndex
+        self.workflowHash = workflowHash
+        self.check = check
     }
 }
 
@@ -218,13 +237,17 @@ extension TaskToken: ProtobufMessage {
         self.init(
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.TaskToken.run"),
             scheduledEventID: raw.pointee.scheduled_event_id,
-            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.TaskToken.started_index"))
+            startedIndex: try FieldReader.identifier(raw.pointee.started_index, "raftoral.engine.TaskToken.started_index"),
+            workflowHash: raw.pointee.workflow_hash,
+            check: raw.pointee.check)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run = self.run.rawValue
         raw.pointee.scheduled_event_id = self.scheduledEventID
         raw.pointee.started_index = self.startedIndex.rawValue
+        raw.pointee.workflow_hash = self.workflowHash
+        raw.pointee.check = self.check
     }
 }
 
@@ -369,14 +392,17 @@ public struct FormerRun: ComparedByEncoding {
     /// Of its start.
     public var requestID: String
     public var workflowID: String
+    /// The request has found this run, and not begun it.
+    public var isJoined: Bool
 
-    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "", workflowID: String = "") {
+    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "", workflowID: String = "", isJoined: Bool = false) {
         self.knownIndex = knownIndex
         self.run = run
         self.status = status
         self.runID = runID
         self.requestID = requestID
         self.workflowID = workflowID
+        self.isJoined = isJoined
     }
 }
 
@@ -400,7 +426,8 @@ extension FormerRun: ProtobufMessage {
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.FormerRun.run_id"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.FormerRun.request_id"),
-            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"))
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"),
+            isJoined: raw.pointee.is_joined != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -410,6 +437,107 @@ extension FormerRun: ProtobufMessage {
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.is_joined = self.isJoined ? 1 : 0
+    }
+}
+
+extension ExecutionCommand {
+    /// Later entries follow the rules of this protocol level.
+    public struct RaiseLevel: Equatable, Sendable {
+        public var level: UInt32
+
+        public init(level: UInt32 = 0) {
+            self.level = level
+        }
+    }
+}
+
+extension ExecutionCommand.RaiseLevel: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__RaiseLevel
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__raise_level__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            level: raw.pointee.level)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.level = self.level
+    }
+}
+
+extension ExecutionCommand {
+    /// A query waits for a run that has a workflow task: the next task that is handed out takes it along.
+    public struct AnnounceQuery: Equatable, Sendable {
+        public var run: LogIndex
+        public var queryID: String
+        /// Temporal.api.query.v1.WorkflowQuery.
+        public var query: [UInt8]
+
+        public init(run: LogIndex = 0, queryID: String = "", query: [UInt8] = []) {
+            self.run = run
+            self.queryID = queryID
+            self.query = query
+        }
+    }
+}
+
+extension ExecutionCommand.AnnounceQuery: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AnnounceQuery
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__announce_query__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AnnounceQuery.run"),
+            queryID: try FieldReader.text(raw.pointee.query_id, "raftoral.engine.AnnounceQuery.query_id"),
+            query: FieldReader.bytes(raw.pointee.query))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run = self.run.rawValue
+        raw.pointee.query_id = writer.text(self.queryID)
+        raw.pointee.query = writer.bytes(self.query)
+    }
+}
+
+/// What the machine keeps besides its runs, from protocol level 7 on.
+public struct MachineState: ComparedByEncoding {
+    public var level: UInt32
+    public var keepsFunctions: Bool
+    /// Until then a client may repeat the start of a run that has left memory.
+    public var earlyEvictionMilliseconds: Int64
+
+    public init(level: UInt32 = 0, keepsFunctions: Bool = false, earlyEvictionMilliseconds: Int64 = 0) {
+        self.level = level
+        self.keepsFunctions = keepsFunctions
+        self.earlyEvictionMilliseconds = earlyEvictionMilliseconds
+    }
+}
+
+extension MachineState: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__MachineState
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__machine_state__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.MachineState" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__machine_state__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            level: raw.pointee.level,
+            keepsFunctions: raw.pointee.keeps_functions != 0,
+            earlyEvictionMilliseconds: raw.pointee.early_eviction_milliseconds)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.level = self.level
+        raw.pointee.keeps_functions = self.keepsFunctions ? 1 : 0
+        raw.pointee.early_eviction_milliseconds = self.earlyEvictionMilliseconds
     }
 }
 
@@ -1313,8 +1441,32 @@ public struct ExecutionState: ComparedByEncoding {
     public var historyByteCount: Int64
     /// None: workers execute the run.
     public var function: FunctionState?
+    /// From protocol level 7 on.
+    /// when the last ones of `signal_request_ids` came.
+    public var signalMilliseconds: [Int64]
+    /// The first ones of them are those of earlier runs.
+    public var inheritedSignalCount: Int64
+    /// Workflow tasks in a row that have failed for events that came meanwhile.
+    public var spoiltTaskCount: Int32
+    /// The entry that announced a query which no task has answered yet.
+    public var queriedIndex: LogIndex
+    /// When the first message, which cannot be delivered now, is tried again.
+    public var outboxMilliseconds: Int64
+    /// For how long it has been put off the last time.
+    public var outboxWaitMilliseconds: Int64
+    /// What the run has taken of a full cluster ….
+    public var overdraftByteCount: Int64
+    /// … since this time.
+    public var overdraftMilliseconds: Int64
+    public var attachedRequests: [AttachedRequest]
+    /// That were open when the run ended.
+    public var abandonedActivities: [PendingActivity]
+    /// The first task of each build.
+    public var resetPoints: [Temporal.ResetPointInfo]
+    /// Of `reset_run`.
+    public var resetRunID: String
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, overdraftByteCount: Int64 = 0, overdraftMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "") {
         self.runID = runID
         self.request = request
         self.status = status
@@ -1347,6 +1499,18 @@ public struct ExecutionState: ComparedByEncoding {
         self.eventCount = eventCount
         self.historyByteCount = historyByteCount
         self.function = function
+        self.signalMilliseconds = signalMilliseconds
+        self.inheritedSignalCount = inheritedSignalCount
+        self.spoiltTaskCount = spoiltTaskCount
+        self.queriedIndex = queriedIndex
+        self.outboxMilliseconds = outboxMilliseconds
+        self.outboxWaitMilliseconds = outboxWaitMilliseconds
+        self.overdraftByteCount = overdraftByteCount
+        self.overdraftMilliseconds = overdraftMilliseconds
+        self.attachedRequests = attachedRequests
+        self.abandonedActivities = abandonedActivities
+        self.resetPoints = resetPoints
+        self.resetRunID = resetRunID
     }
 }
 
@@ -1396,7 +1560,19 @@ extension ExecutionState: ProtobufMessage {
             executionMilliseconds: raw.pointee.execution_milliseconds,
             eventCount: raw.pointee.event_count,
             historyByteCount: raw.pointee.history_byte_count,
-            function: try FieldReader.message(raw.pointee.function))
+            function: try FieldReader.message(raw.pointee.function),
+            signalMilliseconds: FieldReader.numbers(raw.pointee.n_signal_milliseconds, raw.pointee.signal_milliseconds),
+            inheritedSignalCount: raw.pointee.inherited_signal_count,
+            spoiltTaskCount: raw.pointee.spoilt_task_count,
+            queriedIndex: try FieldReader.identifier(raw.pointee.queried_index, "raftoral.engine.ExecutionState.queried_index"),
+            outboxMilliseconds: raw.pointee.outbox_milliseconds,
+            outboxWaitMilliseconds: raw.pointee.outbox_wait_milliseconds,
+            overdraftByteCount: raw.pointee.overdraft_byte_count,
+            overdraftMilliseconds: raw.pointee.overdraft_milliseconds,
+            attachedRequests: try FieldReader.list(raw.pointee.n_attached_requests, raw.pointee.attached_requests) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.attached_requests") },
+            abandonedActivities: try FieldReader.list(raw.pointee.n_abandoned_activities, raw.pointee.abandoned_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.abandoned_activities") },
+            resetPoints: try FieldReader.list(raw.pointee.n_reset_points, raw.pointee.reset_points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.reset_points") },
+            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1439,6 +1615,59 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.event_count = self.eventCount
         raw.pointee.history_byte_count = self.historyByteCount
         raw.pointee.function = writer.message(self.function)
+        raw.pointee.n_signal_milliseconds = self.signalMilliseconds.count
+        raw.pointee.signal_milliseconds = writer.numbers(self.signalMilliseconds)
+        raw.pointee.inherited_signal_count = self.inheritedSignalCount
+        raw.pointee.spoilt_task_count = self.spoiltTaskCount
+        raw.pointee.queried_index = self.queriedIndex.rawValue
+        raw.pointee.outbox_milliseconds = self.outboxMilliseconds
+        raw.pointee.outbox_wait_milliseconds = self.outboxWaitMilliseconds
+        raw.pointee.overdraft_byte_count = self.overdraftByteCount
+        raw.pointee.overdraft_milliseconds = self.overdraftMilliseconds
+        raw.pointee.n_attached_requests = self.attachedRequests.count
+        raw.pointee.attached_requests = writer.list(self.attachedRequests) { element in writer.present(element) }
+        raw.pointee.n_abandoned_activities = self.abandonedActivities.count
+        raw.pointee.abandoned_activities = writer.list(self.abandonedActivities) { element in writer.present(element) }
+        raw.pointee.n_reset_points = self.resetPoints.count
+        raw.pointee.reset_points = writer.list(self.resetPoints) { element in writer.present(element) }
+        raw.pointee.reset_run_id = writer.text(self.resetRunID)
+    }
+}
+
+/// Of a start that has found the run, and has left its request id in it.
+public struct AttachedRequest: ComparedByEncoding {
+    public var requestID: String
+    /// 0: the event is buffered.
+    public var eventID: Int64
+
+    public init(requestID: String = "", eventID: Int64 = 0) {
+        self.requestID = requestID
+        self.eventID = eventID
+    }
+}
+
+extension AttachedRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__AttachedRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__attached_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.AttachedRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__attached_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.AttachedRequest.request_id"),
+            eventID: raw.pointee.event_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.event_id = self.eventID
     }
 }
 
@@ -1759,14 +1988,17 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var completedEventID: Int64
     /// After a reset: workers find the update in the history, and get no message.
     public var admittedEventID: Int64
+    /// It came with a task that broke, beside others: it gets a task of its own.
+    public var isSuspect: Bool
 
-    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0) {
+    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false) {
         self.updateID = updateID
         self.admittedIndex = admittedIndex
         self.request = request
         self.acceptedEventID = acceptedEventID
         self.completedEventID = completedEventID
         self.admittedEventID = admittedEventID
+        self.isSuspect = isSuspect
     }
 }
 
@@ -1790,7 +2022,8 @@ extension WorkflowUpdate: ProtobufMessage {
             request: try FieldReader.message(raw.pointee.request),
             acceptedEventID: raw.pointee.accepted_event_id,
             completedEventID: raw.pointee.completed_event_id,
-            admittedEventID: raw.pointee.admitted_event_id)
+            admittedEventID: raw.pointee.admitted_event_id,
+            isSuspect: raw.pointee.suspect != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1800,6 +2033,7 @@ extension WorkflowUpdate: ProtobufMessage {
         raw.pointee.accepted_event_id = self.acceptedEventID
         raw.pointee.completed_event_id = self.completedEventID
         raw.pointee.admitted_event_id = self.admittedEventID
+        raw.pointee.suspect = self.isSuspect ? 1 : 0
     }
 }
 
@@ -1820,8 +2054,10 @@ public struct PendingWorkflowTask: ComparedByEncoding {
     public var suggestsContinueAsNew: Bool
     /// Made for updates only: it leaves nothing when the worker rejects them all.
     public var isSpeculative: Bool
+    /// 0: it was handed out below protocol level 7.
+    public var tokenCheck: UInt64
 
-    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false) {
+    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0) {
         self.scheduledEventID = scheduledEventID
         self.isTransient = isTransient
         self.attempt = attempt
@@ -1835,6 +2071,7 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         self.historyByteCount = historyByteCount
         self.suggestsContinueAsNew = suggestsContinueAsNew
         self.isSpeculative = isSpeculative
+        self.tokenCheck = tokenCheck
     }
 }
 
@@ -1865,7 +2102,8 @@ extension PendingWorkflowTask: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.PendingWorkflowTask.request_id"),
             historyByteCount: raw.pointee.history_byte_count,
             suggestsContinueAsNew: raw.pointee.suggests_continue_as_new != 0,
-            isSpeculative: raw.pointee.speculative != 0)
+            isSpeculative: raw.pointee.speculative != 0,
+            tokenCheck: raw.pointee.token_check)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1882,6 +2120,7 @@ extension PendingWorkflowTask: ProtobufMessage {
         raw.pointee.history_byte_count = self.historyByteCount
         raw.pointee.suggests_continue_as_new = self.suggestsContinueAsNew ? 1 : 0
         raw.pointee.speculative = self.isSpeculative ? 1 : 0
+        raw.pointee.token_check = self.tokenCheck
     }
 }
 
@@ -1913,8 +2152,12 @@ public struct PendingActivity: ComparedByEncoding {
     public var isReset: Bool
     /// The next attempt begins without heartbeat details.
     public var clearsHeartbeat: Bool
+    /// 0: it was handed out below protocol level 7.
+    public var tokenCheck: UInt64
+    /// Of the names and lists in `attributes`; 0 below protocol level 7.
+    public var optionByteCount: Int64
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false) {
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0) {
         self.scheduledEventID = scheduledEventID
         self.attributes = attributes
         self.attempt = attempt
@@ -1933,6 +2176,8 @@ public struct PendingActivity: ComparedByEncoding {
         self.pause = pause
         self.isReset = isReset
         self.clearsHeartbeat = clearsHeartbeat
+        self.tokenCheck = tokenCheck
+        self.optionByteCount = optionByteCount
     }
 }
 
@@ -1968,7 +2213,9 @@ extension PendingActivity: ProtobufMessage {
             endedMilliseconds: raw.pointee.ended_milliseconds,
             pause: try FieldReader.message(raw.pointee.pause),
             isReset: raw.pointee.reset != 0,
-            clearsHeartbeat: raw.pointee.clears_heartbeat != 0)
+            clearsHeartbeat: raw.pointee.clears_heartbeat != 0,
+            tokenCheck: raw.pointee.token_check,
+            optionByteCount: raw.pointee.option_byte_count)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1990,6 +2237,8 @@ extension PendingActivity: ProtobufMessage {
         raw.pointee.pause = writer.message(self.pause)
         raw.pointee.reset = self.isReset ? 1 : 0
         raw.pointee.clears_heartbeat = self.clearsHeartbeat ? 1 : 0
+        raw.pointee.token_check = self.tokenCheck
+        raw.pointee.option_byte_count = self.optionByteCount
     }
 }
 

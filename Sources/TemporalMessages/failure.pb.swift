@@ -34,6 +34,7 @@ extension Temporal.Failure {
         case canceledFailureInfo([UInt8])
         case terminatedFailureInfo([UInt8])
         case serverFailureInfo(Temporal.ServerFailureInfo)
+        case resetWorkflowFailureInfo([UInt8])
     }
 }
 
@@ -78,6 +79,7 @@ extension Temporal.Failure.FailureInfo {
         case 7: .canceledFailureInfo(FieldReader.bytes(raw.pointee.canceled_failure_info))
         case 8: .terminatedFailureInfo(FieldReader.bytes(raw.pointee.terminated_failure_info))
         case 9: .serverFailureInfo(try FieldReader.present(raw.pointee.server_failure_info, "temporal.api.failure.v1.Failure.server_failure_info"))
+        case 10: .resetWorkflowFailureInfo(FieldReader.bytes(raw.pointee.reset_workflow_failure_info))
         default: nil
         }
     }
@@ -99,6 +101,9 @@ extension Temporal.Failure.FailureInfo {
         case .serverFailureInfo(let value):
             raw.pointee.failure_info_case.rawValue = 9
             raw.pointee.server_failure_info = writer.present(value)
+        case .resetWorkflowFailureInfo(let value):
+            raw.pointee.failure_info_case.rawValue = 10
+            raw.pointee.reset_workflow_failure_info = writer.bytes(value)
         }
     }
 }

@@ -18,12 +18,12 @@ final class ActivityControlTests: XCTestCase {
         XCTAssertEqual(bench.apply(.heartbeat(heartbeat)), .heartbeat(isCancelRequested: false, isPaused: true))
         bench.end(token, .failed, failure: .init(message: "no"))
         bench.pass(100_000)
-        XCTAssertFalse(bench.run.state.activities[0].isQueued)
+        XCTAssertFalse(bench.run.wholeState.activities[0].isQueued)
         XCTAssertNil(bench.machine.nextDeadlineMilliseconds)
         bench.apply(.unpauseActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 2)
+        XCTAssertEqual(bench.run.wholeState.activities[0].attempt, 2)
         bench.end(bench.takeActivity())
-        XCTAssertEqual(bench.run.state.activities, [])
+        XCTAssertEqual(bench.run.wholeState.activities, [])
     }
 
     func test_anActivityThatBeginsAnew() {
@@ -36,9 +36,9 @@ final class ActivityControlTests: XCTestCase {
         bench.apply(.heartbeat(.init(target: ActivityTarget(token: token), details: [1])))
         bench.end(token, .failed, failure: .init(message: "no"))
         bench.pass(1_000)
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 2, "the second attempt has counted as the first")
-        XCTAssertEqual(bench.run.state.activities[0].heartbeatDetails, [])
-        XCTAssertTrue(bench.run.state.activities[0].isQueued)
+        XCTAssertEqual(bench.run.wholeState.activities[0].attempt, 2, "the second attempt has counted as the first")
+        XCTAssertEqual(bench.run.wholeState.activities[0].heartbeatDetails, [])
+        XCTAssertTrue(bench.run.wholeState.activities[0].isQueued)
     }
 
     func test_optionsOfAnActivity() {

@@ -40,9 +40,9 @@ final class ActivityTests: XCTestCase {
             bench.end(bench.takeActivity(), .failed, failure: application())
             XCTAssertEqual(bench.run.history.count, stored)
             bench.pass(wait - 1)
-            XCTAssertFalse(bench.run.state.activities[0].isQueued)
+            XCTAssertFalse(bench.run.wholeState.activities[0].isQueued)
             bench.pass(1)
-            XCTAssertTrue(bench.run.state.activities[0].isQueued)
+            XCTAssertTrue(bench.run.wholeState.activities[0].isQueued)
             XCTAssertTrue(bench.effects.contains(.activityQueued(1, scheduledEventID: 5)))
         }
         bench.end(bench.takeActivity(), .failed, failure: application())
@@ -63,7 +63,7 @@ final class ActivityTests: XCTestCase {
             let token = bench.takeActivity()
             bench.apply(.resetActivity(.init(request: .init(workflowID: "w", activityID: "a"))))
             bench.end(token, .failed, failure: application())
-            XCTAssertEqual(bench.run.state.activities.map(\.attempt), open)
+            XCTAssertEqual(bench.run.wholeState.activities.map(\.attempt), open)
         }
     }
 
@@ -85,9 +85,9 @@ final class ActivityTests: XCTestCase {
         begin(.activity())
         bench.end(bench.takeActivity(), .failed, failure: application(delay: 60_000))
         bench.pass(59_999)
-        XCTAssertFalse(bench.run.state.activities[0].isQueued)
+        XCTAssertFalse(bench.run.wholeState.activities[0].isQueued)
         bench.pass(1)
-        XCTAssertTrue(bench.run.state.activities[0].isQueued)
+        XCTAssertTrue(bench.run.wholeState.activities[0].isQueued)
     }
 
     /// Each timeout, with what the activity has, when it strikes, and whether it is retried.
@@ -108,7 +108,7 @@ final class ActivityTests: XCTestCase {
             bench.complete(bench.take(), activity)
             if isTaken { _ = bench.takeActivity() }
             bench.pass(time - 1)
-            XCTAssertEqual(bench.run.state.activities.count, 1, "\(type)")
+            XCTAssertEqual(bench.run.wholeState.activities.count, 1, "\(type)")
             bench.pass(1)
             guard case .activityTaskTimedOutEventAttributes(let timedOut)? = bench.event(isTaken ? 7 : 6),
                 let failure = try? Temporal.Failure(decoding: timedOut.failure),
@@ -128,7 +128,7 @@ final class ActivityTests: XCTestCase {
             XCTAssertEqual(bench.apply(.heartbeat(heartbeat)), .heartbeat(isCancelRequested: false))
         }
         bench.pass(1_000)
-        XCTAssertEqual(bench.run.state.activities[0].attempt, 2)
+        XCTAssertEqual(bench.run.wholeState.activities[0].attempt, 2)
         bench.pass(1_000)
         token = bench.takeActivity()
         XCTAssertEqual(try XCTUnwrap(bench.run.activityTaskAnswer(token)).heartbeatDetails, [5])
@@ -172,7 +172,7 @@ final class ActivityTests: XCTestCase {
         _ = bench.takeActivity()
         let target = ActivityTarget(workflowID: "w", activityID: "a")
         XCTAssertEqual(bench.apply(.endActivity(.init(target: target, content: [1]))), .done)
-        XCTAssertTrue(bench.run.state.activities.isEmpty)
+        XCTAssertTrue(bench.run.wholeState.activities.isEmpty)
     }
 
     func test_aTimeoutThatThePolicyExcludesIsNotRetried() {
@@ -192,6 +192,6 @@ final class ActivityTests: XCTestCase {
         for _ in 1...2 {
             bench.apply(.endActivity(.init(target: .init(workflowID: "w", activityID: "a"), outcome: .failed)))
         }
-        XCTAssertEqual(bench.run.state.activities.map(\.attempt), [2])
+        XCTAssertEqual(bench.run.wholeState.activities.map(\.attempt), [2])
     }
 }

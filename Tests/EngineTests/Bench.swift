@@ -13,6 +13,11 @@ final class Bench {
     var limits = WorkflowLimits()
     private(set) var effects: [ExecutionEffect] = []
 
+    /// With the rules of this protocol level.
+    init(level: UInt32 = Version.protocolLevel) {
+        if level >= Version.rulesLevel { machine.restore(MachineState(level: level)) }
+    }
+
     @discardableResult
     func apply(_ command: ExecutionCommand, offers: [TaskOffer] = []) -> ExecutionResult {
         index = LogIndex(rawValue: index.rawValue + 1)
@@ -108,7 +113,7 @@ final class Bench {
     }
 
     func takeActivity(_ place: Int = 0, line: UInt = #line) -> TaskToken {
-        let activity = run.state.activities[place]
+        let activity = run.wholeState.activities[place]
         let start = ExecutionCommand.StartActivity(
             run: run.id.index, scheduledEventID: activity.scheduledEventID, attempt: activity.attempt,
             identity: "worker")

@@ -40,7 +40,7 @@ final class ForgottenRunTests: XCTestCase {
         XCTAssertEqual(start(.rejectDuplicate, old), .refused(.outdated))
         XCTAssertEqual(
             start(.rejectDuplicate, former),
-            .refused(.alreadyStarted(workflowID: "w", runID: "run-1", startRequestID: "r")))
+            .refused(.alreadyEnded(workflowID: "w", runID: "run-1", startRequestID: "r")))
         XCTAssertEqual(
             start(.rejectDuplicate, former, requestID: "r"), .started(1, runID: "run-1", isNew: true),
             "a repeated request has the answer of the first one")

@@ -212,14 +212,14 @@ final class FunctionTests: XCTestCase {
         wait(run, 1, "c", 50)
         wait(run, 2, "a", 60_000)
         XCTAssertEqual(try values(run), ["1", "waits", "3", "waits"])
-        XCTAssertEqual(machine.run(run.index)?.state.timers.count, 2)
+        XCTAssertEqual(machine.run(run.index)?.wholeState.timers.count, 2)
         try signal("w", "c", "4")
         XCTAssertEqual(try values(run), ["1", "waits", "3", "4"])
-        XCTAssertEqual(machine.run(run.index)?.state.timers.count, 1, "the timer of the wait has ended with it")
+        XCTAssertEqual(machine.run(run.index)?.wholeState.timers.count, 1, "the timer of the wait has ended with it")
         now += 1000
         _ = machine.apply(.advance(.init(run: run.index)), context, limits)
         XCTAssertEqual(try values(run), ["1", "nothing", "3", "4"])
-        XCTAssertEqual(machine.run(run.index)?.state.timers.count, 0)
+        XCTAssertEqual(machine.run(run.index)?.wholeState.timers.count, 0)
         // Kept for the next one who asks.
         try signal("w", "c", "5")
         wait(run, 4, "c")

@@ -57,7 +57,7 @@ final class FunctionUpdateTests: XCTestCase {
     }
 
     private func outcome(_ id: String) -> String {
-        switch machine.run(run.index)?.stage(ofUpdate: id) {
+        switch machine.run(run.index)?.stage(ofUpdate: id, machine.rules) {
         case .completed(let encoded):
             let outcome = UpdateOutcome(encoded)
             return outcome.failure + String(decoding: outcome.value?.data ?? [], as: UTF8.self)

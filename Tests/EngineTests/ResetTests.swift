@@ -31,8 +31,8 @@ final class ResetTests: XCTestCase {
         XCTAssertEqual(
             bench.events.suffix(4),
             ["workflowExecutionSignaled", "workflowTaskStarted", "workflowTaskFailed", "workflowTaskScheduled"])
-        XCTAssertEqual(bench.run.state.activities, [])
-        XCTAssertEqual(bench.run.state.timers.map(\.timerID), ["t"])
+        XCTAssertEqual(bench.run.wholeState.activities, [])
+        XCTAssertEqual(bench.run.wholeState.timers.map(\.timerID), ["t"])
         XCTAssertEqual(bench.run.state.previousStartedEventID, 3)
         bench.complete(bench.take(), .done)
         XCTAssertEqual(bench.run.state.status, .completed)
@@ -63,7 +63,7 @@ final class ResetTests: XCTestCase {
         bench.complete(bench.take())
         reset(to: 8)
         bench.pass(0)
-        XCTAssertTrue(bench.run.state.activities[0].isQueued)
+        XCTAssertTrue(bench.run.wholeState.activities[0].isQueued)
         bench.end(bench.takeActivity())
         XCTAssertEqual(bench.events.suffix(2), ["activityTaskStarted", "activityTaskCompleted"])
     }

@@ -11,7 +11,7 @@ final class RunTests: XCTestCase {
     func test_aRepetitionOfOneOfTheLastSignalsSucceedsAfterTheEnd() {
         let bench = Bench()
         bench.start()
-        for number in 0...Execution.endedSignalCountMax { bench.signal("s", requestID: "\(number)") }
+        for number in 0...Execution.endedSignalCountMin { bench.signal("s", requestID: "\(number)") }
         bench.complete(bench.take(), .done)
         let events = bench.events
         XCTAssertEqual(bench.signal("s", requestID: "1"), .done)
@@ -175,7 +175,7 @@ final class RunTests: XCTestCase {
             let policy = Temporal.RetryPolicy(
                 initialInterval: longest, backoffCoefficient: coefficient, maximumInterval: longest)
             bench.complete(bench.take(), .activity(retry: policy), .timer("t", .max))
-            for _ in 0..<3 where bench.run.state.activities[0].isQueued { bench.end(bench.takeActivity(), .failed) }
+            for _ in 0..<3 where bench.run.wholeState.activities[0].isQueued { bench.end(bench.takeActivity(), .failed) }
             XCTAssertTrue(bench.run.isRunning)
         }
     }

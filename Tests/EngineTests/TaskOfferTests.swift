@@ -52,7 +52,7 @@ final class TaskOfferTests: XCTestCase {
         XCTAssertNotEqual(token, former)
         guard case .refused = bench.apply(.returnActivity(.init(token: former))) else { return XCTFail("it is void") }
         guard case .refused = bench.apply(.reclaimTask(.init(token: former))) else { return XCTFail("it is void") }
-        XCTAssertEqual(bench.run.state.activities.first?.startedIndex, token.startedIndex)
+        XCTAssertEqual(bench.run.wholeState.activities.first?.startedIndex, token.startedIndex)
         bench.apply(.endActivity(.init(target: ActivityTarget(token: token))))
         let task = bench.take()
         bench.apply(.reclaimTask(.init(token: task, requestID: "worker")))

@@ -46,7 +46,7 @@ final class UpdateTests: XCTestCase {
     func test_anUpdateThatIsAnswered() throws {
         XCTAssertEqual(update("u"), .updating(1))
         XCTAssertEqual(update("u"), .updating(1), "the same update")
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u"), .admitted)
+        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .admitted)
         let token = bench.take(sticky: true)
         let answer = try XCTUnwrap(bench.run.workflowTaskAnswer(token, hasCache: true))
         XCTAssertEqual(answer.messages.map(\.id), ["u/request"])
@@ -60,7 +60,7 @@ final class UpdateTests: XCTestCase {
                 "workflowTaskScheduled", "workflowTaskStarted", "workflowTaskCompleted",
                 "workflowExecutionUpdateAccepted", "workflowExecutionUpdateCompleted",
             ])
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u"), .completed(Temporal.Outcome(value: .success([7])).encoded()))
+        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .completed(Temporal.Outcome(value: .success([7])).encoded()))
         bench.terminate()
         XCTAssertEqual(update("u"), .updating(1), "its outcome stays")
         guard case .refused(.notFound) = update("new") else { return XCTFail("a closed run takes an update") }
@@ -73,7 +73,7 @@ final class UpdateTests: XCTestCase {
         XCTAssertEqual(result, .completed(next: nil, activities: [], resetEventID: 3))
         XCTAssertTrue(bench.effects.contains(.updateRejected(1, updateID: "u", failure: [9])))
         XCTAssertEqual(bench.events, before)
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u"), .unknown)
+        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .unknown)
         bench.signal("s")
         XCTAssertEqual(bench.events.suffix(2), ["workflowExecutionSignaled", "workflowTaskScheduled"])
     }
@@ -120,10 +120,10 @@ final class UpdateTests: XCTestCase {
         bench.complete(bench.take(sticky: true), command(accepted), messages: [accepted])
         update("admitted")
         bench.terminate()
-        guard case .completed(let bytes) = bench.run.stage(ofUpdate: "accepted"),
+        guard case .completed(let bytes) = bench.run.stage(ofUpdate: "accepted", bench.machine.rules),
             case .failure? = (try? Temporal.Outcome(decoding: bytes))?.value
         else { return XCTFail("it has no outcome") }
-        XCTAssertEqual(bench.run.stage(ofUpdate: "admitted"), .unseen)
+        XCTAssertEqual(bench.run.stage(ofUpdate: "admitted", bench.machine.rules), .unseen)
     }
 
     func test_limitsAndMistakes() {
@@ -187,7 +187,7 @@ final class UpdateTests: XCTestCase {
         let token = bench.take()
         update("u")
         bench.complete(token, .done)
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u"), .unseen)
+        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .unseen)
         XCTAssertEqual(update("u"), .refused(.notFound("workflow execution already completed")))
     }
 
@@ -196,6 +196,6 @@ final class UpdateTests: XCTestCase {
         bench.fail(bench.take())
         XCTAssertEqual(bench.events.suffix(2), ["workflowTaskFailed", "workflowTaskScheduled"])
         bench.fail(bench.take())
-        guard case .refused(.precondition) = update("next") else { return XCTFail("its caller would wait") }
+        guard case .refused(.notReady) = update("next") else { return XCTFail("its caller would wait") }
     }
 }

@@ -163,7 +163,7 @@ final class WorkflowTaskTests: XCTestCase {
             else { return XCTFail("\(commands)") }
             XCTAssertEqual(bench.run.history.count, 4, "a further attempt, which is not stored")
             XCTAssertEqual(bench.events[3], "workflowTaskFailed")
-            XCTAssertTrue(bench.run.state.timers.isEmpty && bench.run.state.activities.isEmpty)
+            XCTAssertTrue(bench.run.wholeState.timers.isEmpty && bench.run.wholeState.activities.isEmpty)
         }
     }
 

@@ -8,6 +8,9 @@ from releases import RELEASES, Caller, differences, read_json, unpack
 
 LOGS = sorted(str(path.parent.relative_to(RELEASES)) for path in RELEASES.glob("*/*/views.json.gz"))
 
+# Wrong answers of a release. 0.2.0 gave the outcome of one update for another id, which Unicode calls equivalent.
+CORRECTED = {"update e\u0301 of equivalent requests"}
+
 
 @pytest.mark.parametrize("log", LOGS)
 def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
@@ -17,6 +20,7 @@ def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
         found = [
             f"{view['method'].rsplit('.', 1)[1]} of '{view['about']}': {difference}"
             for view in read_json(RELEASES / log / "views.json.gz")
+            if view["about"] not in CORRECTED
             for difference in differences(caller.view(view["method"], base64.b64decode(view["request"])), view["answer"])
         ]
     assert not found, f"{len(found)} differences:\n" + "\n".join(found[:40])

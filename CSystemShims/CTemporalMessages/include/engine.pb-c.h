@@ -20,6 +20,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "history.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
+#include "workflow.pb-c.h"
 #include "workflowservice.pb-c.h"
 
 typedef struct Raftoral__Engine__ExecutionCommand Raftoral__Engine__ExecutionCommand;
@@ -28,6 +29,9 @@ typedef struct Raftoral__Engine__TaskOffer Raftoral__Engine__TaskOffer;
 typedef struct Raftoral__Engine__StartExecution Raftoral__Engine__StartExecution;
 typedef struct Raftoral__Engine__AdoptFunctions Raftoral__Engine__AdoptFunctions;
 typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
+typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
+typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
+typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
@@ -57,6 +61,7 @@ typedef struct Raftoral__Engine__ChangeSearchAttributes Raftoral__Engine__Change
 typedef struct Raftoral__Engine__ChangeSearchAttributes__AddedEntry Raftoral__Engine__ChangeSearchAttributes__AddedEntry;
 typedef struct Raftoral__Engine__HistoryPosition Raftoral__Engine__HistoryPosition;
 typedef struct Raftoral__Engine__ExecutionState Raftoral__Engine__ExecutionState;
+typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
@@ -109,7 +114,9 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RECLAIM_TASK = 21,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADOPT_FUNCTIONS = 22,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_PIECE = 23,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_STICKY_QUEUE = 24
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_STICKY_QUEUE = 24,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RAISE_LEVEL = 25,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_QUERY = 26
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -155,6 +162,14 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__ResetStickyQueue *reset_sticky_queue;
+    /*
+     * from protocol level 7 on
+     */
+    Raftoral__Engine__RaiseLevel *raise_level;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__AnnounceQuery *announce_query;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -177,10 +192,21 @@ struct  Raftoral__Engine__TaskToken
    * the log entry that handed the task out
    */
   uint64_t started_index;
+  /*
+   * From protocol level 7 on.
+   */
+  /*
+   * of the namespace and the workflow id
+   */
+  uint64_t workflow_hash;
+  /*
+   * as the task has it
+   */
+  uint64_t check;
 };
 #define RAFTORAL__ENGINE__TASK_TOKEN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_token__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 /*
@@ -275,10 +301,63 @@ struct  Raftoral__Engine__FormerRun
    */
   char *request_id;
   char *workflow_id;
+  /*
+   * the request has found this run, and not begun it
+   */
+  protobuf_c_boolean is_joined;
 };
 #define RAFTORAL__ENGINE__FORMER_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__former_run__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * Later entries follow the rules of this protocol level.
+ */
+struct  Raftoral__Engine__RaiseLevel
+{
+  ProtobufCMessage base;
+  uint32_t level;
+};
+#define RAFTORAL__ENGINE__RAISE_LEVEL__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__raise_level__descriptor) \
+    , 0 }
+
+
+/*
+ * A query waits for a run that has a workflow task: the next task that is handed out takes it along.
+ */
+struct  Raftoral__Engine__AnnounceQuery
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  char *query_id;
+  /*
+   * temporal.api.query.v1.WorkflowQuery
+   */
+  ProtobufCBinaryData query;
+};
+#define RAFTORAL__ENGINE__ANNOUNCE_QUERY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__announce_query__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+/*
+ * What the machine keeps besides its runs, from protocol level 7 on.
+ */
+struct  Raftoral__Engine__MachineState
+{
+  ProtobufCMessage base;
+  uint32_t level;
+  protobuf_c_boolean keeps_functions;
+  /*
+   * until then a client may repeat the start of a run that has left memory
+   */
+  int64_t early_eviction_milliseconds;
+};
+#define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
+    , 0, 0, 0 }
 
 
 struct  Raftoral__Engine__UpdateExecution
@@ -759,10 +838,79 @@ struct  Raftoral__Engine__ExecutionState
    * none: workers execute the run
    */
   Raftoral__Engine__FunctionState *function;
+  /*
+   * From protocol level 7 on.
+   */
+  /*
+   * when the last ones of `signal_request_ids` came
+   */
+  size_t n_signal_milliseconds;
+  int64_t *signal_milliseconds;
+  /*
+   * the first ones of them are those of earlier runs
+   */
+  int64_t inherited_signal_count;
+  /*
+   * workflow tasks in a row that have failed for events that came meanwhile
+   */
+  int32_t spoilt_task_count;
+  /*
+   * the entry that announced a query which no task has answered yet
+   */
+  uint64_t queried_index;
+  /*
+   * when the first message, which cannot be delivered now, is tried again
+   */
+  int64_t outbox_milliseconds;
+  /*
+   * for how long it has been put off the last time
+   */
+  int64_t outbox_wait_milliseconds;
+  /*
+   * what the run has taken of a full cluster …
+   */
+  int64_t overdraft_byte_count;
+  /*
+   * … since this time
+   */
+  int64_t overdraft_milliseconds;
+  size_t n_attached_requests;
+  Raftoral__Engine__AttachedRequest **attached_requests;
+  /*
+   * that were open when the run ended
+   */
+  size_t n_abandoned_activities;
+  Raftoral__Engine__PendingActivity **abandoned_activities;
+  /*
+   * the first task of each build
+   */
+  size_t n_reset_points;
+  Temporal__Api__Workflow__V1__ResetPointInfo **reset_points;
+  /*
+   * of `reset_run`
+   */
+  char *reset_run_id;
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
+
+
+/*
+ * Of a start that has found the run, and has left its request id in it.
+ */
+struct  Raftoral__Engine__AttachedRequest
+{
+  ProtobufCMessage base;
+  char *request_id;
+  /*
+   * 0: the event is buffered
+   */
+  int64_t event_id;
+};
+#define RAFTORAL__ENGINE__ATTACHED_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__attached_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -907,10 +1055,14 @@ struct  Raftoral__Engine__WorkflowUpdate
    * after a reset: workers find the update in the history, and get no message
    */
   int64_t admitted_event_id;
+  /*
+   * it came with a task that broke, beside others: it gets a task of its own
+   */
+  protobuf_c_boolean suspect;
 };
 #define RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_update__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingWorkflowTask
@@ -938,10 +1090,14 @@ struct  Raftoral__Engine__PendingWorkflowTask
    * Made for updates only: it leaves nothing when the worker rejects them all.
    */
   protobuf_c_boolean speculative;
+  /*
+   * 0: it was handed out below protocol level 7
+   */
+  uint64_t token_check;
 };
 #define RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_workflow_task__descriptor) \
-    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingActivity
@@ -992,10 +1148,18 @@ struct  Raftoral__Engine__PendingActivity
    * the next attempt begins without heartbeat details
    */
   protobuf_c_boolean clears_heartbeat;
+  /*
+   * 0: it was handed out below protocol level 7
+   */
+  uint64_t token_check;
+  /*
+   * of the names and lists in `attributes`; 0 below protocol level 7
+   */
+  int64_t option_byte_count;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -1135,6 +1299,63 @@ Raftoral__Engine__FormerRun *
                       const uint8_t       *data);
 void   raftoral__engine__former_run__free_unpacked
                      (Raftoral__Engine__FormerRun *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RaiseLevel methods */
+void   raftoral__engine__raise_level__init
+                     (Raftoral__Engine__RaiseLevel         *message);
+size_t raftoral__engine__raise_level__get_packed_size
+                     (const Raftoral__Engine__RaiseLevel   *message);
+size_t raftoral__engine__raise_level__pack
+                     (const Raftoral__Engine__RaiseLevel   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__raise_level__pack_to_buffer
+                     (const Raftoral__Engine__RaiseLevel   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RaiseLevel *
+       raftoral__engine__raise_level__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__raise_level__free_unpacked
+                     (Raftoral__Engine__RaiseLevel *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AnnounceQuery methods */
+void   raftoral__engine__announce_query__init
+                     (Raftoral__Engine__AnnounceQuery         *message);
+size_t raftoral__engine__announce_query__get_packed_size
+                     (const Raftoral__Engine__AnnounceQuery   *message);
+size_t raftoral__engine__announce_query__pack
+                     (const Raftoral__Engine__AnnounceQuery   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__announce_query__pack_to_buffer
+                     (const Raftoral__Engine__AnnounceQuery   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AnnounceQuery *
+       raftoral__engine__announce_query__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__announce_query__free_unpacked
+                     (Raftoral__Engine__AnnounceQuery *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__MachineState methods */
+void   raftoral__engine__machine_state__init
+                     (Raftoral__Engine__MachineState         *message);
+size_t raftoral__engine__machine_state__get_packed_size
+                     (const Raftoral__Engine__MachineState   *message);
+size_t raftoral__engine__machine_state__pack
+                     (const Raftoral__Engine__MachineState   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__machine_state__pack_to_buffer
+                     (const Raftoral__Engine__MachineState   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__MachineState *
+       raftoral__engine__machine_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__machine_state__free_unpacked
+                     (Raftoral__Engine__MachineState *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateExecution methods */
 void   raftoral__engine__update_execution__init
@@ -1671,6 +1892,25 @@ Raftoral__Engine__ExecutionState *
 void   raftoral__engine__execution_state__free_unpacked
                      (Raftoral__Engine__ExecutionState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AttachedRequest methods */
+void   raftoral__engine__attached_request__init
+                     (Raftoral__Engine__AttachedRequest         *message);
+size_t raftoral__engine__attached_request__get_packed_size
+                     (const Raftoral__Engine__AttachedRequest   *message);
+size_t raftoral__engine__attached_request__pack
+                     (const Raftoral__Engine__AttachedRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__attached_request__pack_to_buffer
+                     (const Raftoral__Engine__AttachedRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AttachedRequest *
+       raftoral__engine__attached_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__attached_request__free_unpacked
+                     (Raftoral__Engine__AttachedRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__FunctionState methods */
 void   raftoral__engine__function_state__init
                      (Raftoral__Engine__FunctionState         *message);
@@ -1900,6 +2140,15 @@ typedef void (*Raftoral__Engine__AdoptFunctions_Closure)
 typedef void (*Raftoral__Engine__FormerRun_Closure)
                  (const Raftoral__Engine__FormerRun *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__RaiseLevel_Closure)
+                 (const Raftoral__Engine__RaiseLevel *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__AnnounceQuery_Closure)
+                 (const Raftoral__Engine__AnnounceQuery *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__MachineState_Closure)
+                 (const Raftoral__Engine__MachineState *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__UpdateExecution_Closure)
                  (const Raftoral__Engine__UpdateExecution *message,
                   void *closure_data);
@@ -1987,6 +2236,9 @@ typedef void (*Raftoral__Engine__HistoryPosition_Closure)
 typedef void (*Raftoral__Engine__ExecutionState_Closure)
                  (const Raftoral__Engine__ExecutionState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__AttachedRequest_Closure)
+                 (const Raftoral__Engine__AttachedRequest *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__FunctionState_Closure)
                  (const Raftoral__Engine__FunctionState *message,
                   void *closure_data);
@@ -2033,6 +2285,9 @@ extern const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
@@ -2062,6 +2317,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attribut
 extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__added_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;

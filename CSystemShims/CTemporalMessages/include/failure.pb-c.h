@@ -34,7 +34,8 @@ typedef enum {
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_TIMEOUT_FAILURE_INFO = 6,
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_CANCELED_FAILURE_INFO = 7,
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_TERMINATED_FAILURE_INFO = 8,
-  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_SERVER_FAILURE_INFO = 9
+  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_SERVER_FAILURE_INFO = 9,
+  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_RESET_WORKFLOW_FAILURE_INFO = 10
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO__CASE)
 } Temporal__Api__Failure__V1__Failure__FailureInfoCase;
 
@@ -56,6 +57,7 @@ struct  Temporal__Api__Failure__V1__Failure
     ProtobufCBinaryData canceled_failure_info;
     ProtobufCBinaryData terminated_failure_info;
     Temporal__Api__Failure__V1__ServerFailureInfo *server_failure_info;
+    ProtobufCBinaryData reset_workflow_failure_info;
   };
 };
 #define TEMPORAL__API__FAILURE__V1__FAILURE__INIT \

@@ -59,7 +59,7 @@ extension WorkflowGroupMachine {
         var stored: [StoredExecution] = []
         for _ in 0..<(try reader.varint()) {
             let index = LogIndex(rawValue: try reader.varint())
-            guard let state = try? ExecutionState(decoding: try reader.string()) else {
+            guard let state = try? ExecutionState(stored: try reader.string()) else {
                 throw MalformedBytes(offset: 0, expected: "the state of run \(index)")
             }
             stored.append(

@@ -28,7 +28,7 @@ extension NodeStarter {
             let key = SipKey(low: random.next(), high: random.next())
             workflows.begin(
                 requestKey: key, at: environment.clock.wallMilliseconds,
-                keepsFunctions: configuration.protocolLevel >= Version.functionsLevel)
+                level: configuration.protocolLevel)
         }
         try await begin(.membership, membership, voter: id, &opened)
         try await begin(.firstWorkflows, workflows, voter: id, &opened)

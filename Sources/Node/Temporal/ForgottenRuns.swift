@@ -26,14 +26,18 @@ extension Node {
     }
 
     /// The last run of a workflow id of which the machine has none.
-    func formerRun(_ id: String, of group: RaftGroup, completion: @escaping (Result<FormerRun, StorageError>) -> Void) {
-        let known = group.appliedIndex
+    func formerRun(
+        _ id: String, for start: ExecutionCommand.Start? = nil, of group: RaftGroup,
+        completion: @escaping (Result<FormerRun, StorageError>) -> Void
+    ) {
+        let (known, rules) = (group.appliedIndex, group.executions?.rules ?? Rules(level: 0))
         forgottenRun(.workflow(id: id, runID: ""), of: group) { result in
             completion(
                 result.map { run in
                     FormerRun(
                         knownIndex: known, run: run?.id.index ?? 0, status: run?.state.status ?? .unspecified,
-                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id)
+                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id,
+                        isJoined: start.flatMap { run?.wasJoined(by: $0, rules) } ?? false)
                 })
         }
     }
@@ -48,7 +52,7 @@ extension Node {
             completion(
                 result.map { rows in
                     rows.compactMap { row in
-                        (try? ExecutionState(decoding: row.state)).map {
+                        (try? ExecutionState(stored: row.state)).map {
                             .execution(Execution(of: $0, index: row.index, group: group.id))
                         }
                     }
@@ -93,9 +97,9 @@ extension TemporalService {
     ) {
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
-        guard group.executions?.needsFormerRun(id, start.request.workflowIDReusePolicy) == true
+        guard group.executions?.needsFormerRun(start) == true
         else { return propose(start, orAgainFor: call, completion) }
-        node.formerRun(id, of: group) { result in
+        node.formerRun(id, for: start, of: group) { result in
             switch result {
             case .success(let former):
                 var start = start

@@ -49,7 +49,7 @@ extension Node {
     /// The leader proposes that runs advance in which something is due.
     func advanceExecutions(of group: RaftGroup) {
         guard group.isLeader, group.advancesUnderWay == 0, let machine = group.executions else { return }
-        if let end = machine.resetPieces.expiresMilliseconds, end <= stampMilliseconds(for: group) {
+        if let due = group.workflows?.housekeepingMilliseconds, due <= stampMilliseconds(for: group) {
             // No run has the index 0: the command only tells the time.
             advance(0, afterLookingUp: nil, in: group)
         }
@@ -59,7 +59,8 @@ extension Node {
         let countMax = limits.node.timerBatchCountMax
         for run in machine.dueRuns(at: time, limit: countMax) {
             // Each child begins with an entry of its own.
-            let ids = machine.run(run)?.state.outbox.prefix(countMax).map(machine.idToLookUp) ?? []
+            let messageCount = machine.run(run)?.state.outboxWaitMilliseconds == 0 ? countMax : 1
+            let ids = machine.run(run)?.state.outbox.prefix(messageCount).map(machine.idToLookUp) ?? []
             // The store answers in order, but later than entries without a lookup are proposed.
             for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {
                 advance(run, afterLookingUp: id, in: group)

@@ -7,7 +7,8 @@ struct RunWaiters {
     /// What no state tells, because nothing is left of it.
     struct Rejection {
         let updateID: String
-        let failure: [UInt8]
+        /// Nil: it has broken its workflow task.
+        let failure: [UInt8]?
     }
 
     /// Answers when there is something to answer; false: it still waits.
@@ -36,6 +37,7 @@ struct RunWaiters {
             switch effect {
             case .updateRejected(let run, let updateID, let failure):
                 recheck(run, Rejection(updateID: updateID, failure: failure))
+            case .updateAborted(let run, let updateID): recheck(run, Rejection(updateID: updateID, failure: nil))
             case .changed(let run), .closed(let run), .forgotten(let run): recheck(run)
             default: continue
             }

@@ -5,7 +5,7 @@ import RaftoralTransport
 
 /// A worker that gets a task if the command that it is named in leads to one.
 enum OfferedPoller {
-    case waiting(Poller, TaskQueueKey)
+    case waiting(Poller)
     /// Nobody knows whether the command was applied, and the worker waits no more, or for something else.
     case released
 }
@@ -25,7 +25,7 @@ extension TaskDispatcher {
     // MARK: - By a command of its own
 
     /// False: the task is gone, and the worker still waits.
-    func handOut(_ task: QueuedTask, to poller: Poller, _ key: TaskQueueKey) -> Bool {
+    func handOut(_ task: QueuedTask, to poller: Poller) -> Bool {
         let requestID = requestID(for: poller)
         let command: ExecutionCommand
         switch task {
@@ -37,22 +37,18 @@ extension TaskDispatcher {
                     run: index, scheduledEventID: pending.scheduledEventID, attempt: pending.attempt,
                     identity: poller.identity, requestID: requestID, isFromStickyQueue: poller.isSticky))
         case .activity(let index, let scheduledEventID):
-            let activities = machine?.run(index)?.state.activities
-            guard let activity = activities?.first(where: { $0.scheduledEventID == scheduledEventID }),
-                activity.isQueued, activity.startedIndex == 0, activity.attributes.taskQueue?.name ?? "" == key.name
+            guard let activity = machine?.run(index)?.activities.element(ofEvent: scheduledEventID), activity.isWaiting,
+                TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity) == poller.key
             else { return false }
             command = .startActivity(
                 .init(
                     run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
                     identity: poller.identity, requestID: requestID))
         }
-        propose(command, requestID, for: poller, key) { [weak self] isKnown in
-            guard let self, isLeading else { return }
-            queues[key, default: TaskQueue()].add(task)
-            // Not matched after a failure: the next worker's poll would fail likewise.
-            guard isKnown else { return }
-            returnToQueue(poller, key)
-            match(key)
+        propose(command, requestID, for: poller) { [weak self] isKnown in
+            guard let self else { return }
+            if isLeading { enqueueAgain(task, mayStick: poller.isSticky, isFirst: true) }
+            if isKnown { pollAgain(poller) }
         }
         return true
     }
@@ -61,16 +57,15 @@ extension TaskDispatcher {
     /// - Parameter orElse: called when it has got nothing; `isKnown`: the poller still waits, because the task is somebody else's or
     ///   over.
     private func propose(
-        _ command: ExecutionCommand, _ requestID: String, for poller: Poller, _ key: TaskQueueKey,
+        _ command: ExecutionCommand, _ requestID: String, for poller: Poller,
         orElse: @escaping (_ isKnown: Bool) -> Void
     ) {
-        offered[requestID] = .waiting(poller, key)
+        offered[requestID] = .waiting(poller)
+        poller.isOffered = false
         node.propose(command, to: group) { [weak self] result in
             guard let self, offered.removeValue(forKey: requestID) != nil else { return }
             switch result {
-            case .success:
-                guard isLeading else { return poller.call.fail(.unavailable, "another node leads: ask again") }
-                orElse(true)
+            case .success: orElse(true)
             case .failure(let error):
                 if poller.call.callID.isEmpty { release(requestID) }
                 poller.timer?.cancel()
@@ -83,9 +78,9 @@ extension TaskDispatcher {
     /// The poll has got the task before, and has not heard of it. A former leader may yet find that poll dead, and give the task back:
     /// an entry of its own makes a new token, and that without effect.
     /// - Parameter orElse: called when the task is over, and the poll still waits.
-    func reclaim(_ token: TaskToken, for poller: Poller, _ key: TaskQueueKey, orElse: @escaping () -> Void) {
+    func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
         let requestID = requestID(for: poller)
-        propose(.reclaimTask(.init(token: token, requestID: requestID)), requestID, for: poller, key) { isKnown in
+        propose(.reclaimTask(.init(token: token, requestID: requestID)), requestID, for: poller) { isKnown in
             if isKnown { orElse() }
         }
     }
@@ -97,7 +92,7 @@ extension TaskDispatcher {
         guard isLeading, let machine else { return [] }
         func workflowTask(of run: Execution?) -> [TaskQueueKey] {
             guard let run, run.isRunning, run.state.workflowTask == nil else { return [] }
-            return [workflowQueue(of: run)]
+            return [stickyQueue(of: run) ?? normalQueue(of: run)]
         }
         let keys: [TaskQueueKey]
         switch command {
@@ -120,12 +115,12 @@ extension TaskDispatcher {
         default: return []
         }
         return keys.compactMap { key in
-            guard let poller = queues[key]?.takeFreePoller() else { return nil }
-            pollerCount -= 1
+            guard let poller = takeFreePoller(of: key) else { return nil }
             let offer = TaskOffer(
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
                 identity: poller.identity, requestID: requestID(for: poller))
-            offered[offer.requestID] = .waiting(poller, key)
+            offered[offer.requestID] = .waiting(poller)
+            poller.isOffered = true
             return offer
         }
     }
@@ -133,15 +128,9 @@ extension TaskDispatcher {
     /// The command has been applied, or nobody knows. Workers who got nothing wait on.
     func settle(_ offers: [TaskOffer], isKnown: Bool) {
         for offer in offers {
-            guard case .waiting(let poller, let key)? = offered.removeValue(forKey: offer.requestID) else { continue }
+            guard case .waiting(let poller)? = offered.removeValue(forKey: offer.requestID) else { continue }
             if !isKnown { release(offer.requestID) }
-            guard isLeading else {
-                poller.timer?.cancel()
-                poller.call.fail(.unavailable, "another node leads: ask again")
-                continue
-            }
-            returnToQueue(poller, key)
-            match(key)
+            pollAgain(poller)
         }
     }
 
@@ -158,7 +147,11 @@ extension TaskDispatcher {
     /// Polls of other nodes, and of an earlier life of this one, are theirs.
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
-        case .waiting(let poller, _)?: if !give(token, to: poller), !keepsTasksOfDeadPolls { release(token) }
+        case .waiting(let poller)? where poller.call.isCancelled:
+            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { release(token) }
+        // The same entry, or one that was applied with it, may have ended the task.
+        case .waiting(let poller)?:
+            if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
         case .released?: release(token)
         case nil: if isLeading { claim(token, requestID) }
         }
@@ -168,25 +161,37 @@ extension TaskDispatcher {
     private func claim(_ token: TaskToken, _ requestID: String) {
         let poll = RecentTasks.poll(of: requestID)
         guard !poll.isEmpty else { return }
-        for (key, queue) in queues {
+        for queue in queues.values {
             guard let poller = queue.pollers.first(where: { $0.call.callID == poll }) else { continue }
-            queues[key]?.remove(poller)
-            pollerCount -= 1
-            return reclaim(token, for: poller, key) { [weak self] in
-                self?.returnToQueue(poller, key)
-                self?.match(key)
-            }
+            remove(poller)
+            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
         }
         recentTasks.add(token, of: poll, now: now)
     }
 
-    /// False: the worker waits no more, or the task is over.
-    func give(_ token: TaskToken, to poller: Poller) -> Bool {
-        let run = machine?.run(token.run)
-        guard !poller.call.isCancelled,
-            let answer = run?.workflowTaskAnswer(token, hasCache: poller.isSticky)?.encoded()
-                ?? run?.activityTaskAnswer(token)?.encoded()
-        else { return false }
+    /// With the queries that wait for such a task. Nil: the task is over.
+    func workflowTaskAnswer(
+        _ token: TaskToken, hasCache: Bool, beside otherByteCount: Int = 0
+    ) -> Temporal.PollWorkflowTaskQueueResponse? {
+        machine?.run(token.run)?.workflowTaskAnswer(
+            token, hasCache: hasCache, queries: carriedQueries.queries(for: token), beside: otherByteCount)
+    }
+
+    /// False: the task is over.
+    private func give(_ token: TaskToken, to poller: Poller) -> Bool {
+        let queue = queues[poller.key]
+        let answer: [UInt8]?
+        if poller.key.kind == .workflow {
+            var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
+            // SDKs poll their own queue more while it has a backlog.
+            task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
+            answer = task?.encoded()
+        } else {
+            answer = machine?.run(token.run)?.activityTaskAnswer(token)?.encoded()
+        }
+        guard let answer else { return false }
+        queue?.dispatched.count(now: now)
+        if poller.isOffered { queue?.added.count(now: now) }
         poller.timer?.cancel()
         if isLeading {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.

@@ -10,8 +10,15 @@ import RaftoralTransport
 final class TaskDispatcher {
     unowned let node: Node
     unowned let group: RaftGroup
-    var queues: [TaskQueueKey: TaskQueue] = [:]
-    var pollerCount = 0
+    private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
+    /// Every task that waits, in one queue each.
+    private var entries: [QueuedTask: TaskQueue.Entry] = [:]
+    /// The queues that the next tick has to look at: those of single workers with tasks, and those whose tasks could not be proposed.
+    var watched: Set<TaskQueueKey> = []
+    private var sweepAt: Nanoseconds = 0
+    private var pollerCount = 0
+    /// Workers that have shut down, and until when their late polls are answered at once.
+    private var endedWorkers: [String: Nanoseconds] = [:]
     /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
@@ -20,6 +27,7 @@ final class TaskDispatcher {
     var recentTasks = RecentTasks()
     lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
+    private(set) lazy var carriedQueries = CarriedQueries(limits: node.limits.node)
 
     init(node: Node, group: RaftGroup) {
         self.node = node
@@ -28,7 +36,7 @@ final class TaskDispatcher {
 
     var isLeading: Bool { term > 0 }
     var machine: ExecutionMachine? { group.executions }
-    var keepsTasksOfDeadPolls: Bool { node.configuration.injectedBugs.contains(.keepsTasksOfDeadPolls) }
+    var injectedBugs: NodeInjectedBugs { node.configuration.injectedBugs }
     var now: Nanoseconds { node.environment.clock.now }
 
     // MARK: - Leading
@@ -53,7 +61,7 @@ final class TaskDispatcher {
                     recentTasks.add(run.token(of: task), of: RecentTasks.poll(of: task.requestID), now: now)
                 }
             }
-            for activity in run.state.activities where activity.isQueued {
+            for activity in run.activities where activity.isQueued {
                 if activity.startedIndex == 0 {
                     enqueue(activity, of: run)
                 } else {
@@ -65,83 +73,178 @@ final class TaskDispatcher {
 
     /// The new leader has the tasks. The workers find it by themselves.
     private func release() {
-        let waiting = queues.ordered { $0.key < $1.key }.flatMap { Array($0.value.pollers) }
-        queues = [:]
+        let old = queues.ordered { $0.key < $1.key }.map(\.value)
+        (entries, watched, pollerCount) = ([:], [], 0)
         recentTasks = RecentTasks()
-        pollerCount = 0
-        for poller in waiting {
-            poller.timer?.cancel()
-            poller.call.fail(.unavailable, "another node leads: ask again")
+        for queue in old {
+            queue.timer?.cancel()
+            while let entry = queue.first { queue.remove(entry) }
         }
+        queues = [:]
+        for poller in old.flatMap(\.pollers) { sendToLeader(poller) }
         queries.release()
     }
 
+    private func sendToLeader(_ poller: Poller) {
+        poller.timer?.cancel()
+        poller.call.fail(.unavailable, "another node leads: ask again")
+    }
+
+    // MARK: - Tasks
+
     func handle(_ effects: [ExecutionEffect]) {
+        guard let machine else { return }
+        carriedQueries.handle(effects, now: now)
         for case .handedOut(let requestID, let token) in effects { handOut(token, requestID) }
-        guard isLeading, let machine else { return }
+        guard isLeading else { return }
         for effect in effects {
             switch effect {
             case .workflowTaskQueued(let index):
                 if let run = machine.run(index) { enqueue(workflowTaskOf: run) }
             case .activityQueued(let index, let scheduledEventID):
-                guard let run = machine.run(index),
-                    let activity = run.state.activities.first(where: { $0.scheduledEventID == scheduledEventID })
+                guard let run = machine.run(index), let activity = run.activities.element(ofEvent: scheduledEventID)
                 else { continue }
                 enqueue(activity, of: run)
-            case .changed(let index), .closed(let index): queries.runChanged(index)
-            case .handedOut, .forgotten, .updateRejected: continue
+            case .activityWithdrawn(let index, let scheduledEventID):
+                withdraw(.activity(index, scheduledEventID: scheduledEventID))
+            case .handedOut(_, let token):
+                // A former leader may have done it.
+                withdraw(.workflow(token.run))
+                withdraw(.activity(token.run, scheduledEventID: token.scheduledEventID))
+            case .closed(let index): withdraw(.workflow(index))
+            case .changed(let index): queries.runChanged(index)
+            case .queriesAnswered(_, let results): queries.answer(results)
+            case .queriesTooLarge(let index): queries.failCarried(of: index)
+            case .forgotten, .updateRejected, .updateAborted, .queryAnnounced: continue
             }
         }
     }
 
-    private func enqueue(_ activity: PendingActivity, of run: Execution) {
-        add(
+    private func enqueue(_ activity: PendingActivity, of run: Execution, isFirst: Bool = false) {
+        guard activity.isWaiting else { return }
+        let entry = TaskQueue.Entry(
             .activity(run.id.index, scheduledEventID: activity.scheduledEventID),
-            to: TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity))
+            dueMilliseconds: activity.attemptMilliseconds,
+            priorityKey: priorityKey(run.request.priority + activity.attributes.priority), expires: nil)
+        add(entry, to: TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity), isFirst: isFirst)
     }
 
-    private func enqueue(workflowTaskOf run: Execution) { add(.workflow(run.id.index), to: workflowQueue(of: run)) }
+    private func enqueue(workflowTaskOf run: Execution, mayStick: Bool = true, isFirst: Bool = false) {
+        guard let task = run.state.workflowTask, task.startedIndex == 0 else { return }
+        enqueue(.workflow(run.id.index), of: run, due: task.scheduledMilliseconds, mayStick: mayStick, isFirst: isFirst)
+    }
+
+    /// For the workers of the run's workflow.
+    /// - Parameter mayStick: the worker that has the run in its cache comes first, for as long as it has asked.
+    func enqueue(_ task: QueuedTask, of run: Execution, due: Int64, mayStick: Bool, isFirst: Bool = false) {
+        let sticky = mayStick ? stickyQueue(of: run) : nil
+        let asked = run.state.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
+        let timeout = asked > 0 ? UInt64(min(asked, 86_400_000)) : node.limits.node.stickyTaskMilliseconds
+        let entry = TaskQueue.Entry(
+            task, dueMilliseconds: due, priorityKey: priorityKey(run.request.priority),
+            expires: sticky.map { _ in
+                injectedBugs.contains(.ignoresStickyTimeouts) ? .max : now + .milliseconds(timeout)
+            })
+        add(entry, to: sticky ?? normalQueue(of: run), isFirst: isFirst)
+    }
+
+    /// The task has not reached a worker, or not the one that has its run in the cache.
+    func enqueueAgain(_ task: QueuedTask, mayStick: Bool, isFirst: Bool = false) {
+        switch task {
+        case .workflow(let index):
+            if let run = machine?.run(index) { enqueue(workflowTaskOf: run, mayStick: mayStick, isFirst: isFirst) }
+        case .activity(let index, let scheduledEventID):
+            guard let run = machine?.run(index), let activity = run.activities.element(ofEvent: scheduledEventID) else {
+                return
+            }
+            enqueue(activity, of: run, isFirst: isFirst)
+        case .query(let number): queries.dispatch(number, mayStick: mayStick)
+        }
+    }
+
+    private func priorityKey(_ priority: [UInt8]) -> Int32 {
+        priority.isEmpty ? 0 : (try? Temporal.Priority(decoding: priority))?.priorityKey ?? 0
+    }
+
+    func normalQueue(of run: Execution) -> TaskQueueKey {
+        TaskQueueKey(name: run.state.request.taskQueue?.name ?? "", kind: .workflow)
+    }
 
     /// The queue of the worker that has the run in its cache, as long as that worker polls.
-    func workflowQueue(of run: Execution) -> TaskQueueKey {
-        let sticky = run.state.sticky?.workerTaskQueue?.name ?? ""
-        let normal = TaskQueueKey(name: run.request.taskQueue?.name ?? "", kind: .workflow)
-        guard !sticky.isEmpty else { return normal }
-        let key = TaskQueueKey(name: sticky, kind: .workflow)
-        return isPolled(key) ? key : normal
+    func stickyQueue(of run: Execution) -> TaskQueueKey? {
+        guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty else { return nil }
+        let key = TaskQueueKey(name: name, kind: .workflow)
+        return isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds)) ? key : nil
     }
 
-    private func isPolled(_ key: TaskQueueKey) -> Bool {
+    func isPolled(_ key: TaskQueueKey, within span: Nanoseconds) -> Bool {
         guard let queue = queues[key], queue.polledAt > 0 else { return false }
-        return !queue.pollers.isEmpty
-            || now < queue.polledAt + .milliseconds(node.limits.node.stickyQueueMilliseconds)
+        return !queue.pollers.isEmpty || now < queue.polledAt + span
     }
 
-    func add(_ task: QueuedTask, to key: TaskQueueKey) {
-        queues[key, default: TaskQueue()].add(task)
-        match(key)
+    private func queue(_ key: TaskQueueKey) -> TaskQueue {
+        if let queue = queues[key] { return queue }
+        let queue = TaskQueue(key)
+        queues[key] = queue
+        return queue
+    }
+
+    /// - Parameter isFirst: it was the first one already, and its hand-out has failed. The caller decides when to try again.
+    private func add(_ entry: TaskQueue.Entry, to key: TaskQueueKey, isFirst: Bool) {
+        let queue = queue(key)
+        if let known = entries[entry.task] {
+            if known.queue === queue { return }
+            known.queue?.remove(known)
+        }
+        entries[entry.task] = entry
+        queue.add(entry, isFirst: isFirst)
+        if !isFirst {
+            queue.added.count(now: now)
+            match(queue)
+        }
+        if entry.queue != nil, isFirst || entry.expires != nil { watched.insert(key) }
+    }
+
+    /// Takes a task out of its queue that waits no more. Effects come late: it may wait again by now.
+    private func withdraw(_ task: QueuedTask) {
+        guard !entries.isEmpty, entries[task] != nil, !injectedBugs.contains(.keepsDeadTasks) else { return }
+        let isWaiting =
+            switch task {
+            case .workflow(let index): machine?.run(index)?.state.workflowTask?.startedIndex == 0
+            case .activity(let index, let id): machine?.run(index)?.activities.element(ofEvent: id)?.isWaiting == true
+            case .query: false
+            }
+        if !isWaiting { remove(task) }
+    }
+
+    func isQueued(_ task: QueuedTask) -> Bool { entries[task] != nil }
+
+    func remove(_ task: QueuedTask) {
+        if let entry = entries.removeValue(forKey: task) { entry.queue?.remove(entry) }
     }
 
     // MARK: - Polls
 
-    func poll(_ key: TaskQueueKey, _ poller: Poller, ratePerSecond: Double? = nil) {
+    func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
         if let token = recentTasks.take(poller.call.callID) {
-            return reclaim(token, for: poller, key) { [weak self] in
-                self?.poll(key, poller, ratePerSecond: ratePerSecond)
-            }
+            return reclaim(token, for: poller) { [weak self] in self?.poll(poller, ratePerSecond: ratePerSecond) }
         }
+        guard isLeading else { return sendToLeader(poller) }
+        // It was on its way when its worker shut down.
+        if endedWorkers[poller.workerKey] ?? 0 > now { return poller.call.respond([]) }
         guard pollerCount < node.limits.node.pollCountMax else {
             return poller.call.fail(
                 .resourceExhausted, "\(pollerCount) polls are waiting here: ask another node, or later")
         }
         let patience = pollTime(of: poller.call)
-        poller.timer = node.environment.clock.schedule(after: patience) { [weak self] in self?.giveUp(poller, key) }
-        poller.call.onCancel = { [weak self] in self?.pollerLeft(poller, key) }
-        if key.kind == .activity { queues[key, default: TaskQueue()].limit(perSecond: ratePerSecond) }
-        queues[key, default: TaskQueue()].add(poller, now: now)
+        poller.timer = node.environment.clock.schedule(after: patience) { [weak self] in self?.giveUp(poller) }
+        poller.call.onCancel = { [weak self] in self?.pollerLeft(poller) }
+        let queue = queue(poller.key)
+        if poller.key.kind == .activity { queue.rate.set(ratePerSecond, now: now) }
+        queue.add(poller, now: now)
         pollerCount += 1
-        match(key)
+        match(queue)
     }
 
     /// An empty answer comes before the caller gives up, and after a minute at most.
@@ -152,82 +255,122 @@ final class TaskDispatcher {
         return min(longest, max(left - min(left, .seconds(1)), left / 2))
     }
 
-    private func giveUp(_ poller: Poller, _ key: TaskQueueKey) {
-        guard remove(poller, key) else {
-            poller.isOverdue = true
-            return
-        }
-        poller.call.respond([])
+    private func giveUp(_ poller: Poller) {
+        poller.timer?.cancel()
+        poller.isOverdue = true
+        if remove(poller) { poller.call.respond([]) }
     }
 
     /// A worker of its own queue that goes leaves its runs to the others at once.
-    private func pollerLeft(_ poller: Poller, _ key: TaskQueueKey) {
+    private func pollerLeft(_ poller: Poller) {
         poller.timer?.cancel()
-        guard remove(poller, key), poller.isSticky, queues[key]?.pollers.isEmpty == true else { return }
-        abandon(key)
+        guard remove(poller), poller.isSticky, queues[poller.key]?.pollers.isEmpty == true else { return }
+        abandon(poller.key)
     }
 
-    private func remove(_ poller: Poller, _ key: TaskQueueKey) -> Bool {
-        guard queues[key]?.remove(poller) == true else { return false }
+    @discardableResult
+    func remove(_ poller: Poller) -> Bool {
+        guard queues[poller.key]?.remove(poller) == true else { return false }
         pollerCount -= 1
         return true
     }
 
-    /// Nobody polls this worker's queue any more: its tasks go to the queue that all poll.
-    func abandon(_ key: TaskQueueKey) {
-        for task in queues[key]?.abandon() ?? [] {
-            switch task {
-            case .workflow(let index): if let run = machine?.run(index) { enqueue(workflowTaskOf: run) }
-            case .query(let number): queries.dispatch(number)
-            case .activity: add(task, to: key)
-            }
-        }
+    /// A worker for whatever comes next. Nil when tasks wait for workers, or the rate is limited.
+    func takeFreePoller(of key: TaskQueueKey) -> Poller? {
+        guard let queue = queues[key], queue.taskCount == 0, queue.rate.perSecond == nil,
+            let poller = queue.takePoller()
+        else { return nil }
+        pollerCount -= 1
+        return poller
     }
 
-    /// Looks after queues that nobody polls, and after rates. Called with every tick.
-    func tick() {
-        followLeader()
-        guard isLeading else { return }
-        for (key, queue) in queues where queue.isUnused && now > queue.polledAt + .seconds(300) { queues[key] = nil }
-        for (key, queue) in queues.filter({ !$0.value.tasks.isEmpty }).ordered(by: { $0.key < $1.key }) {
-            if !queue.pollers.isEmpty {
-                // Tasks that could not be handed out have stayed.
-                match(key)
-            } else if queue.isSticky, !isPolled(key) {
-                abandon(key)
-            }
-        }
-        recentTasks.forget(now: now)
-        queries.tick()
-    }
-
-    // MARK: - Handing out
-
-    func match(_ key: TaskQueueKey) {
-        while let (task, poller) = queues[key]?.match(now: now) {
-            pollerCount -= 1
-            if !handOut(task, to: poller, key) { returnToQueue(poller, key) }
-        }
-        guard let until = queues[key]?.waitsUntil, until > now, queues[key]?.hasTimer == false else { return }
-        queues[key]?.hasTimer = true
-        _ = node.environment.clock.schedule(after: until - now) { [weak self] in
-            self?.queues[key]?.hasTimer = false
-            self?.match(key)
-        }
-    }
-
-    func returnToQueue(_ poller: Poller, _ key: TaskQueueKey) {
+    /// The poller has not got the task that it was to get. It waits again, or is answered.
+    func returnToQueue(_ poller: Poller) {
+        guard !poller.call.isCancelled else { return }
+        guard isLeading else { return sendToLeader(poller) }
         // A former leader has handed it a task, as was learned while it was in no queue.
         if let token = recentTasks.take(poller.call.callID) {
-            return reclaim(token, for: poller, key) { [weak self] in
-                self?.returnToQueue(poller, key)
-                self?.match(key)
-            }
+            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
         }
-        guard !poller.call.isCancelled else { return }
         guard !poller.isOverdue else { return poller.call.respond([]) }
-        queues[key, default: TaskQueue()].addFirst(poller)
+        // One that came for a task of an earlier poll has no timer yet.
+        guard poller.timer != nil else { return poll(poller) }
+        queue(poller.key).addFirst(poller)
         pollerCount += 1
+    }
+
+    func pollAgain(_ poller: Poller) {
+        returnToQueue(poller)
+        if let queue = queues[poller.key] { match(queue) }
+    }
+
+    /// Nobody polls this worker's queue any more: its tasks go to the queue that all poll.
+    func abandon(_ key: TaskQueueKey) {
+        queues[key]?.polledAt = 0
+        unstickTasks(of: key, expiredAt: .max)
+    }
+
+    private func unstickTasks(of key: TaskQueueKey, expiredAt time: Nanoseconds) {
+        while let entry = queues[key]?.first, let expires = entry.expires, expires <= time {
+            remove(entry.task)
+            enqueueAgain(entry.task, mayStick: false)
+        }
+    }
+
+    /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so no task is lost on the way to it.
+    func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
+        guard !workerKey.isEmpty else { return }
+        if endedWorkers.count < node.limits.node.pollCountMax {
+            endedWorkers[workerKey] = now + .milliseconds(node.limits.node.pollMilliseconds) + .seconds(10)
+        }
+        for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }
+        for queue in keys.compactMap({ queues[$0] }) {
+            for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
+            if !queue.pollers.contains(where: { $0.identity == identity }) { queue.forgetPoller(identity) }
+        }
+    }
+
+    // MARK: - Time
+
+    /// Called with every tick. Its work does not grow with the number of queues.
+    func tick() {
+        followLeader()
+        carriedQueries.dropExpired(now: now)
+        guard isLeading else { return }
+        let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)
+        for key in watched.ordered() {
+            if let queue = queues[key] { match(queue) }
+            unstickTasks(of: key, expiredAt: isPolled(key, within: stickySpan) ? now : .max)
+            if queues[key]?.first?.expires == nil, queues[key]?.isMatchable(now: now) != true { watched.remove(key) }
+        }
+        recentTasks.forget(now: now)
+        guard now >= sweepAt else { return }
+        sweepAt = now + .seconds(30)
+        queues = queues.filter { !$0.value.isUnused || now <= $0.value.polledAt + Self.pollerMemory }
+        endedWorkers = endedWorkers.filter { $0.value > now }
+    }
+
+    /// For so long a queue shows a worker that has polled it.
+    static let pollerMemory = Nanoseconds.seconds(300)
+
+    // MARK: - Matching
+
+    func match(_ queue: TaskQueue) {
+        while queue.isMatchable(now: now), let entry = queue.first, let poller = queue.takePoller() {
+            pollerCount -= 1
+            remove(entry.task)
+            let isHandedOut = handOut(entry.task, to: poller)
+            if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { queue.rate.spend(now: now) }
+            // A proposal that fails at once has put its task back. The next worker's would fail likewise.
+            if !isHandedOut { returnToQueue(poller) } else if queue.first?.task == entry.task { break }
+        }
+        queue.timer?.cancel()
+        queue.timer = nil
+        let until = queue.rate.nextTaskAt
+        guard queue.taskCount > 0, !queue.pollers.isEmpty, until > now, until < .max else { return }
+        queue.timer = node.environment.clock.schedule(after: until - now) { [weak self, weak queue] in
+            if let queue { self?.match(queue) }
+        }
     }
 
     /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
@@ -236,20 +379,5 @@ final class TaskDispatcher {
             guard case .failure = result, let self, node.phase == .running else { return }
             _ = node.environment.clock.schedule(after: .milliseconds(200)) { [weak self] in self?.insist(on: command) }
         }
-    }
-
-    // MARK: - What is known of a queue
-
-    func description(of key: TaskQueueKey) -> Temporal.DescribeTaskQueueResponse {
-        queues[key]?.forgetPollers(before: now - min(now, .seconds(300)))
-        let queue = queues[key]
-        let wall = node.environment.clock.wallMilliseconds
-        let pollers = (queue?.identities ?? [:]).ordered { $0.key < $1.key }.map { identity, time in
-            Temporal.PollerInfo(
-                lastAccessTime: Temporal.Timestamp(milliseconds: wall - Int64((now - time) / 1_000_000)),
-                identity: identity, ratePerSecond: 100_000)
-        }
-        let stats = Temporal.TaskQueueStats(approximateBacklogCount: Int64(queue?.tasks.count ?? 0))
-        return Temporal.DescribeTaskQueueResponse(pollers: pollers, stats: stats)
     }
 }

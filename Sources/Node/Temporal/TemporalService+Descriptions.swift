@@ -11,15 +11,6 @@ extension TemporalService {
             find(request.execution, machine, call) { call.respond($0.description) }
         }
     }
-
-    func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {
-        let path = TemporalWorkflowServicePath.describeTaskQueue
-        guard let dispatcher = leadingDispatcher(for: call, path, request, in: request.namespace) else {
-            return
-        }
-        let kind: TaskQueueKey.Kind = request.taskQueueType == .activity ? .activity : .workflow
-        call.respond(dispatcher.description(of: TaskQueueKey(name: request.taskQueue?.name ?? "", kind: kind)))
-    }
 }
 
 extension Execution {
@@ -36,14 +27,15 @@ extension Execution {
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
             taskQueue: request.taskQueue?.name ?? "",
             historySizeBytes: isRunning ? Int64(history.bytes.count) : state.historyByteCount,
-            executionDuration: isRunning ? nil : Temporal.Duration(milliseconds: closed - state.startedMilliseconds),
+            executionDuration: isRunning
+                ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority)
     }
 
     /// Heartbeat details and failures are left out once they would make the answer too large.
     private var describedActivities: [Temporal.PendingActivityInfo] {
         var left = Validation.payloadByteCountMax
-        return state.activities.map { activity in
+        return (Array(activities) + state.abandonedActivities).map { activity in
             var info = activity.info
             left -= info.heartbeatDetails.count + info.lastFailure.count
             if left < 0 { (info.heartbeatDetails, info.lastFailure) = ([], []) }
@@ -54,6 +46,8 @@ extension Execution {
     fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
         let runTimeout = request.workflowRunTimeout.milliseconds
+        var info = info
+        info.autoResetPoints = Temporal.ResetPoints(points: state.resetPoints)
         return Temporal.DescribeWorkflowExecutionResponse(
             executionConfig: Temporal.WorkflowExecutionConfig(
                 taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
@@ -70,7 +64,18 @@ extension Execution {
                 runExpirationTime: state.expiresMilliseconds == 0
                     ? nil : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
                 cancelRequested: state.isCancelRequested,
-                originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds)))
+                originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
+                resetRunID: state.resetRunID, requestIDInfos: requestIDs))
+    }
+
+    private var requestIDs: [String: Temporal.RequestIdInfo] {
+        var all = [request.requestID: Temporal.RequestIdInfo(eventType: .workflowExecutionStarted, eventID: 1)]
+        for attached in state.attachedRequests {
+            all[attached.requestID] = .init(
+                eventType: .workflowExecutionOptionsUpdated, eventID: attached.eventID, buffered: attached.eventID == 0)
+        }
+        all[""] = nil
+        return all
     }
 }
 
@@ -95,7 +100,10 @@ extension PendingActivity {
             maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
             scheduledTime: time(attemptMilliseconds),
             expirationTime: close == 0 ? nil : time(scheduledMilliseconds + close), lastFailure: lastFailure,
-            lastWorkerIdentity: identity, lastAttemptCompleteTime: time(endedMilliseconds),
+            lastWorkerIdentity: identity,
+            currentRetryInterval: attempt > 1 && !isStarted && endedMilliseconds > 0
+                ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
+            lastAttemptCompleteTime: time(endedMilliseconds),
             nextAttemptScheduleTime: isQueued || pause != nil ? nil : time(attemptMilliseconds), paused: pause != nil,
             priority: attributes.priority,
             pauseInfo: pause.map {

@@ -3,6 +3,7 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
+import RaftoralWorkflow
 
 // What operators do to workflows that have gone wrong.
 extension TemporalService {
@@ -35,6 +36,8 @@ extension TemporalService {
         _ call: any ServiceCall, _ request: Temporal.UpdateActivityExecutionOptionsRequest
     ) {
         guard check(request.namespace, call) else { return }
+        var request = request
+        request.activityOptions?.shortenDurations()
         execute(.activityOptions(.init(request: request)), for: call) { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityExecutionOptionsResponse(activityOptions: options)
@@ -46,7 +49,7 @@ extension TemporalService {
     func pauseActivity(_ call: any ServiceCall, _ request: Temporal.PauseActivityRequest) {
         forEachActivity(call, request.namespace, request.execution) { activity in
             switch request.activity {
-            case .id(let id): activity.activityID == id
+            case .id(let id): activity.activityID.isExactly(id)
             case .type(let type): activity.activityType?.name == type
             case nil: false
             }
@@ -64,7 +67,7 @@ extension TemporalService {
     func unpauseActivity(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityRequest) {
         forEachActivity(call, request.namespace, request.execution) { activity in
             switch request.activity {
-            case .id(let id): activity.activityID == id
+            case .id(let id): activity.activityID.isExactly(id)
             case .type(let type): activity.activityType?.name == type
             case .unpauseAll(let isAll): isAll
             case nil: false
@@ -72,7 +75,8 @@ extension TemporalService {
         } command: { run, id in
             .unpauseActivity(
                 .init(
-                    request: .init(workflowID: run.workflowID, activityID: id, runID: run.runID),
+                    request: .init(
+                        workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
                     resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat))
         } response: { _ in
             Temporal.UnpauseActivityResponse()
@@ -82,7 +86,7 @@ extension TemporalService {
     func resetActivity(_ call: any ServiceCall, _ request: Temporal.ResetActivityRequest) {
         forEachActivity(call, request.namespace, request.execution) { activity in
             switch request.activity {
-            case .id(let id): activity.activityID == id
+            case .id(let id): activity.activityID.isExactly(id)
             case .type(let type): activity.activityType?.name == type
             case .matchAll(let isAll): isAll
             case nil: false
@@ -92,7 +96,8 @@ extension TemporalService {
                 .init(
                     request: .init(
                         workflowID: run.workflowID, activityID: id, runID: run.runID, keepPaused: request.keepPaused,
-                        restoreOriginalOptions: request.restoreOriginalOptions, resetHeartbeat: request.resetHeartbeat))
+                        jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
+                        resetHeartbeat: request.resetHeartbeat))
             )
         } response: { _ in
             Temporal.ResetActivityResponse()
@@ -100,9 +105,11 @@ extension TemporalService {
     }
 
     func updateActivityOptions(_ call: any ServiceCall, _ request: Temporal.UpdateActivityOptionsRequest) {
+        var request = request
+        request.activityOptions?.shortenDurations()
         forEachActivity(call, request.namespace, request.execution) { activity in
             switch request.activity {
-            case .id(let id): activity.activityID == id
+            case .id(let id): activity.activityID.isExactly(id)
             case .type(let type): activity.activityType?.name == type
             case .matchAll(let isAll): isAll
             case nil: false
@@ -129,7 +136,7 @@ extension TemporalService {
         guard check(namespace, call) else { return }
         read(for: call) { machine in
             find(execution, machine, call) { run in
-                let ids = run.state.activities.map(\.attributes).filter(isMeant).map(\.activityID)
+                let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
                 guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
                 // The log keeps their order: when the last one is done, all are.
                 for id in ids.dropLast() { node.propose(command(run.execution, id), to: group) { _ in } }

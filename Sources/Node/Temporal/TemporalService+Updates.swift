@@ -4,6 +4,7 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
+import RaftoralWorkflow
 
 // Updates: proposed like a signal, and then waited for until a worker has accepted or answered them.
 extension TemporalService {
@@ -14,28 +15,16 @@ extension TemporalService {
     private typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
-        guard check(request.namespace, call), let request = checked(request, call) else { return }
-        update(call, request)
+        guard check(request.namespace, call), accept(unless: request.problem, call) else { return }
+        update(call, prepared(request))
     }
 
-    /// Nil: the call has failed.
-    private func checked(
-        _ asked: Temporal.UpdateWorkflowExecutionRequest, _ call: any ServiceCall
-    ) -> Temporal.UpdateWorkflowExecutionRequest? {
+    private func prepared(_ asked: Temporal.UpdateWorkflowExecutionRequest) -> Temporal.UpdateWorkflowExecutionRequest {
         var request = asked
         request.namespace = ""
-        guard var update = request.request, !update.input.isEmpty else {
-            call.fail(.invalidArgument, "Input is not set on request.")
-            return nil
-        }
-        var meta = update.meta ?? Temporal.Meta()
+        var meta = request.request?.meta ?? Temporal.Meta()
         if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
-        let names =
-            Validation.name(meta.updateID, "UpdateId") ?? Validation.name(meta.identity, "Identity")
-            ?? Validation.name(update.requestID, "RequestId")
-        guard accept(unless: names ?? Validation.payload(update.input.count), call) else { return nil }
-        update.meta = meta
-        request.request = update
+        request.request?.meta = meta
         return request
     }
 
@@ -44,7 +33,7 @@ extension TemporalService {
         node.propose(ExecutionCommand.update(.init(request: request)), to: group) { result in
             guard let result = succeeded(result, call), case .updating(let run) = result else { return }
             awaitUpdate(updateID, of: run, until: request.wantedStage, call) { run, stage, outcome in
-                run.response(updateID, stage, outcome)
+                run.response(to: request, stage, outcome, group.executions?.rules)
             } again: {
                 update(call, request)
             }
@@ -55,7 +44,9 @@ extension TemporalService {
         _ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest
     ) {
         guard check(request.namespace, call) else { return }
-        let updateID = request.updateRef?.updateID ?? ""
+        guard let updateID = request.updateRef?.updateID else {
+            return call.fail(.invalidArgument, "UpdateRef is not set on request.")
+        }
         read(for: call) { machine in
             find(request.updateRef?.workflowExecution, machine, call) { run in
                 let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
@@ -100,17 +91,31 @@ extension TemporalService {
     ) {
         guard !call.isCancelled else { return }
         var timer: (any ScheduledTimer)?
+        // A full cluster evicts a run as soon as it has ended.
+        let known = group.executions?.run(index) ?? forgotten
+        var rules: Rules { group.executions?.rules ?? Rules(level: 0) }
         func answer(_ rejection: RunWaiters.Rejection?) -> Bool {
-            guard let run = group.executions?.run(index) ?? forgotten else {
-                call.fail(.notFound, "the run ended and is not remembered any more")
+            guard let run = group.executions?.run(index) ?? (known?.isRunning == false ? known : nil) else {
+                find(.index(index), call) { run in
+                    guard !run.isRunning else {
+                        return call.fail(.unavailable, "the run cannot be read now: try again")
+                    }
+                    awaitUpdate(
+                        updateID, of: index, orForgotten: run, until: wanted, within: duration, mayStart: mayStart,
+                        call, response, again: again)
+                }
                 return true
             }
-            if let rejection, rejection.updateID == updateID {
-                let outcome = Temporal.Outcome(value: .failure(rejection.failure)).encoded()
-                call.respond(response(run, .completed, outcome).encoded())
+            if let rejection, rejection.updateID.isExactly(updateID) {
+                guard let failure = rejection.failure else {
+                    let reason = "Unable to perform workflow execution update due to unexpected workflow task failure."
+                    ExecutionRejection.notReady(reason).fail(call)
+                    return true
+                }
+                call.respond(response(run, .completed, Temporal.Outcome(value: .failure(failure)).encoded()).encoded())
                 return true
             }
-            switch run.stage(ofUpdate: updateID) {
+            switch run.stage(ofUpdate: updateID, rules) {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
             case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
@@ -134,7 +139,7 @@ extension TemporalService {
             node.environment.clock.schedule(after: duration) { [weak node, group] in
                 node?.runWaiters.remove(key, index)
                 guard let run = group.executions?.run(index) else { return }
-                let stage: Stage = run.stage(ofUpdate: updateID) == .accepted ? .accepted : .admitted
+                let stage: Stage = run.stage(ofUpdate: updateID, rules) == .accepted ? .accepted : .admitted
                 call.respond(response(run, stage, []).encoded())
             }
         }
@@ -157,13 +162,13 @@ extension TemporalService {
         guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
             case .updateWorkflow(let update)? = request.operations[1].operation
         else { return call.fail(.invalidArgument, "Operations have to be [Start, Update].") }
-        guard let start = checked(start, call), let update = checked(update, call) else { return }
-        guard start.cronSchedule.isEmpty, start.workflowStartDelay.milliseconds == 0 else {
-            return call.fail(
-                .invalidArgument,
-                start.cronSchedule.isEmpty ? "WorkflowStartDelay is not supported." : "CronSchedule is not allowed.")
+        if let reason = start.problemBesideUpdate(in: request.namespace) {
+            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: true)
         }
-        startAndUpdate(call, start, update)
+        if let reason = update.problem(beside: start, in: request.namespace) {
+            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
+        }
+        startAndUpdate(call, prepared(start), prepared(update))
     }
 
     private func startAndUpdate(
@@ -172,7 +177,12 @@ extension TemporalService {
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
         propose(command, for: call) { result in
-            if case .success(.refused(let rejection)) = result { return rejection.failOperations(call) }
+            if case .success(.refused(let rejection)) = result {
+                switch rejection {
+                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.failOperations(call, isOfStart: true)
+                default: return rejection.failOperations(call, isOfStart: false)
+                }
+            }
             guard let result = succeeded(result, call), case .started(let run, let runID, let isNew, _) = result else {
                 return
             }
@@ -181,10 +191,10 @@ extension TemporalService {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: isNew ? .running : run.state.status,
-                    firstExecutionRunID: run.state.firstRunID)
+                    firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run))
                 return Temporal.ExecuteMultiOperationResponse(responses: [
                     .init(response: .startWorkflow(started)),
-                    .init(response: .updateWorkflow(run.response(update.updateID, stage, outcome))),
+                    .init(response: .updateWorkflow(run.response(to: update, stage, outcome, group.executions?.rules))),
                 ])
             } again: {
                 startAndUpdate(call, start, update)
@@ -195,11 +205,16 @@ extension TemporalService {
 
 extension Execution {
     fileprivate func response(
-        _ updateID: String, _ stage: TemporalService.Stage, _ outcome: [UInt8]
+        to request: Temporal.UpdateWorkflowExecutionRequest, _ stage: TemporalService.Stage, _ outcome: [UInt8],
+        _ rules: Rules?
     ) -> Temporal.UpdateWorkflowExecutionResponse {
-        Temporal.UpdateWorkflowExecutionResponse(
-            updateRef: Temporal.UpdateRef(workflowExecution: execution, updateID: updateID), outcome: outcome,
-            stage: stage)
+        let isRejected = self.stage(ofUpdate: request.updateID, rules ?? Rules(level: 0)) == .unknown
+        return Temporal.UpdateWorkflowExecutionResponse(
+            updateRef: Temporal.UpdateRef(workflowExecution: execution, updateID: request.updateID), outcome: outcome,
+            stage: stage,
+            link: isRejected
+                ? link(reason: "Update rejected")
+                : execution.link(toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted))
     }
 }
 
@@ -210,26 +225,35 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         let stage = waitPolicy?.lifecycleStage ?? .unspecified
         return stage == .unspecified ? .accepted : stage
     }
+
+    fileprivate var problem: String? {
+        guard let request, !request.input.isEmpty else { return "Input is not set on request." }
+        let names =
+            Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
+            ?? Validation.name(request.requestID, "RequestId")
+        return names ?? Validation.payload(request.input.count) ?? Validation.links(request.links)
+    }
+
+    fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {
+        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+            return "Operation namespace did not match request's namespace."
+        }
+        if !firstExecutionRunID.isEmpty { return "FirstExecutionRunId is not allowed." }
+        if workflowExecution?.runID.isEmpty == false { return "RunId is not allowed." }
+        if workflowExecution?.workflowID.isExactly(start.workflowID) == false {
+            return "WorkflowId is not consistent with previous operation(s)."
+        }
+        return problem
+    }
 }
 
-extension ExecutionRejection {
-    /// Says of each of the two operations what became of it.
-    fileprivate func failOperations(_ call: any ServiceCall) {
-        let (status, details) = failure
-        typealias Status = Temporal.MultiOperationExecutionFailure.OperationStatus
-        let reason = Status(
-            code: Int32(status.code.rawValue), message: status.message,
-            details: (details.flatMap { try? Temporal.AnyValue(decoding: $0.encoded) }).map { [$0] } ?? [])
-        let aborted = Status(
-            code: Int32(GRPCCode.aborted.rawValue), message: "Operation was aborted.",
-            details: [
-                Temporal.AnyValue(typeUrl: "type.googleapis.com/temporal.api.failure.v1.MultiOperationExecutionAborted")
-            ])
-        let isOfStart = if case .alreadyStarted = self { true } else { false }
-        let both = Temporal.MultiOperationExecutionFailure(
-            statuses: isOfStart ? [reason, aborted] : [aborted, reason])
-        call.fail(
-            GRPCStatus(status.code, "Update-with-Start could not be executed."),
-            details: StatusDetails("temporal.api.errordetails.v1.MultiOperationExecutionFailure", both.encoded()))
+extension Temporal.StartWorkflowExecutionRequest {
+    fileprivate func problemBesideUpdate(in outer: String) -> String? {
+        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+            return "Operation namespace did not match request's namespace."
+        }
+        if !cronSchedule.isEmpty { return "CronSchedule is not allowed." }
+        if requestEagerExecution { return "RequestEagerExecution is not supported." }
+        return workflowStartDelay.milliseconds > 0 ? "WorkflowStartDelay is not supported." : Validation.start(self)
     }
 }

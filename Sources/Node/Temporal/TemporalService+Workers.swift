@@ -11,26 +11,25 @@ extension TemporalService {
     // MARK: - Polls
 
     func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
-        guard check(request.namespace, call) else { return }
         let name = request.taskQueue?.name ?? ""
-        guard !name.isEmpty else { return call.fail(.invalidArgument, "TaskQueue is not set on request.") }
-        guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
-            return node.forwardToLeader(call, Path.pollWorkflowTaskQueue, request.encoded(), in: group)
-        }
-        let poller = Poller(call: call, identity: request.identity, isSticky: request.taskQueue?.kind == .sticky)
-        dispatcher.poll(TaskQueueKey(name: name, kind: .workflow), poller)
+        guard accept(unless: Validation.queue(name), call),
+            let dispatcher = leadingDispatcher(for: call, Path.pollWorkflowTaskQueue, request, in: request.namespace)
+        else { return }
+        dispatcher.poll(
+            Poller(
+                call: call, key: TaskQueueKey(name: name, kind: .workflow), identity: request.identity,
+                workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky))
     }
 
     func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
-        guard check(request.namespace, call) else { return }
         let name = request.taskQueue?.name ?? ""
-        guard !name.isEmpty else { return call.fail(.invalidArgument, "TaskQueue is not set on request.") }
-        guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
-            return node.forwardToLeader(call, Path.pollActivityTaskQueue, request.encoded(), in: group)
-        }
-        dispatcher.poll(
-            TaskQueueKey(name: name, kind: .activity), Poller(call: call, identity: request.identity, isSticky: false),
-            ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
+        guard accept(unless: Validation.queue(name), call),
+            let dispatcher = leadingDispatcher(for: call, Path.pollActivityTaskQueue, request, in: request.namespace)
+        else { return }
+        let poller = Poller(
+            call: call, key: TaskQueueKey(name: name, kind: .activity), identity: request.identity,
+            workerKey: request.workerInstanceKey, isSticky: false)
+        dispatcher.poll(poller, ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
     }
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
@@ -45,9 +44,15 @@ extension TemporalService {
             return
         }
         dispatcher.workers.recordLast(request.workerHeartbeat, now: dispatcher.now)
-        if !request.stickyTaskQueue.isEmpty {
-            dispatcher.abandon(TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow))
+        let sticky = TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow)
+        let types = request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
+        var keys = [sticky]
+        if types.contains(.workflow) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .workflow)) }
+        if types.contains(.activity) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .activity)) }
+        if Validation.name(request.workerInstanceKey, "WorkerInstanceKey") == nil {
+            dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
         }
+        dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
     }
 
@@ -66,6 +71,7 @@ extension TemporalService {
         var completion = request
         completion.taskToken = []
         completion.namespace = ""
+        for place in completion.commands.indices { completion.commands[place].shortenDurations() }
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
         execute(.completeWorkflowTask(command), for: call) { [node, group] result in
@@ -76,9 +82,13 @@ extension TemporalService {
                 if let next { node.dispatcher?.insist(on: .returnWorkflowTask(.init(token: next))) }
                 for token in activities { node.dispatcher?.insist(on: .returnActivity(.init(token: token))) }
             }
+            let tasks = activities.compactMap { run?.activityTaskAnswer($0) }
+            let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
             return Temporal.RespondWorkflowTaskCompletedResponse(
-                workflowTask: next.flatMap { run?.workflowTaskAnswer($0, hasCache: true) },
-                activityTasks: activities.compactMap { run?.activityTaskAnswer($0) }, resetHistoryEventID: resetEventID)
+                workflowTask: next.flatMap {
+                    node.dispatcher?.workflowTaskAnswer($0, hasCache: true, beside: byteCount)
+                },
+                activityTasks: tasks, resetHistoryEventID: resetEventID)
         }
     }
 
@@ -96,11 +106,14 @@ extension TemporalService {
         guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
             return node.forwardToLeader(call, Path.respondQueryTaskCompleted, request.encoded(), in: group)
         }
+        let result = Temporal.WorkflowQueryResult(
+            resultType: request.completedType, answer: request.queryResult, errorMessage: request.errorMessage,
+            failure: request.failure)
         // Numbers are those of one node.
-        guard token.run == 0, token.scheduledEventID == Int64(bitPattern: node.id.rawValue) else {
-            return call.fail(.notFound, "nobody waits for the answer any more")
-        }
-        dispatcher.queries.answer(call, token.startedIndex.rawValue, request)
+        guard token.run == 0, token.scheduledEventID == Int64(bitPattern: node.id.rawValue),
+            dispatcher.queries.answer(token.startedIndex.rawValue, result)
+        else { return call.fail(.notFound, "nobody waits for the answer any more") }
+        call.respond(Temporal.RespondQueryTaskCompletedResponse())
     }
 
     // MARK: - Activities

@@ -103,7 +103,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
                 runID: runID,
                 eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
                 started: isNew, status: run?.state.status ?? .unspecified,
-                firstExecutionRunID: run?.state.firstRunID ?? runID)
+                firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run))
         }
     }
 
@@ -122,7 +122,9 @@ struct TemporalService: TemporalWorkflowServiceHandler {
             guard case .started(let index, let runID, let isNew, _) = result else { return nil }
             return Temporal.SignalWithStartWorkflowExecutionResponse(
                 runID: runID, started: isNew,
-                firstExecutionRunID: group.executions?.run(index)?.state.firstRunID ?? runID)
+                firstExecutionRunID: group.executions?.run(index)?.state.firstRunID ?? runID,
+                signalLink: Temporal.WorkflowExecution(workflowID: request.workflowID, runID: runID)
+                    .link(toRequest: request.requestID, .workflowExecutionSignaled))
         }
     }
 
@@ -130,9 +132,13 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func checked(
         _ request: Temporal.StartWorkflowExecutionRequest, _ call: any ServiceCall
     ) -> Temporal.StartWorkflowExecutionRequest? {
-        guard accept(unless: Validation.start(request), call) else { return nil }
+        accept(unless: Validation.start(request), call) ? prepared(request) : nil
+    }
+
+    func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
+        request.shortenDurations()
         return request
     }
 
@@ -141,18 +147,25 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard check(request.namespace, call) else { return }
         guard accept(unless: Validation.signal(request), call) else { return }
-        execute(.signal(.init(request: request)), for: call) { _ in Temporal.SignalWorkflowExecutionResponse() }
+        execute(.signal(.init(request: request)), for: call) { [group] _ in
+            var execution = request.workflowExecution ?? .init()
+            if execution.runID.isEmpty {
+                execution.runID = group.executions?.run(workflowID: execution.workflowID)?.state.runID ?? ""
+            }
+            return Temporal.SignalWorkflowExecutionResponse(
+                link: execution.link(toRequest: request.requestID, .workflowExecutionSignaled))
+        }
     }
 
     func requestCancelWorkflowExecution(
         _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
     ) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, call), accept(unless: Validation.links(request.links), call) else { return }
         execute(.cancel(.init(request: request)), for: call) { _ in Temporal.RequestCancelWorkflowExecutionResponse() }
     }
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, call), accept(unless: Validation.links(request.links), call) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
         execute(.terminate(.init(request: request)), for: call) { _ in Temporal.TerminateWorkflowExecutionResponse() }
@@ -163,7 +176,11 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func queryWorkflow(_ call: any ServiceCall, _ request: Temporal.QueryWorkflowRequest) {
         guard check(request.namespace, call) else { return }
         guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
-        guard accept(unless: Validation.payload(query.queryArgs.count), call) else { return }
+        guard !query.queryType.isEmpty else { return call.fail(.invalidArgument, "QueryType is not set on request.") }
+        let size = query.queryArgs.count + query.header.count
+        guard accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size), call) else {
+            return
+        }
         guard let dispatcher = node.dispatcher, dispatcher.isLeading else {
             return node.forwardToLeader(call, TemporalWorkflowServicePath.queryWorkflow, request.encoded(), in: group)
         }
@@ -171,7 +188,9 @@ struct TemporalService: TemporalWorkflowServiceHandler {
             find(request.execution, machine, call) { run in
                 if run.isRejected(by: request.queryRejectCondition) {
                     return call.respond(
-                        Temporal.QueryWorkflowResponse(queryRejected: Temporal.QueryRejected(status: run.state.status)))
+                        Temporal.QueryWorkflowResponse(
+                            queryRejected: Temporal.QueryRejected(status: run.state.status),
+                            link: run.link(reason: "Query rejected")))
                 }
                 if let function = run.function { return answer(call, query, of: function) }
                 guard dispatcher.isLeading else {
@@ -188,12 +207,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         let value = function.published(query.queryType)
         guard value != nil || query.queryType == WorkflowRun.progressKey else {
             let reason = "the Swift workflow has published no '\(query.queryType)': check the name, or ask later"
-            let failure = Temporal.Failure(message: reason, source: "Swift")
-            return call.fail(
-                GRPCStatus(.invalidArgument, reason),
-                details: StatusDetails(
-                    "temporal.api.errordetails.v1.QueryFailedFailure",
-                    Temporal.QueryFailedFailure(failure: failure.encoded()).encoded()))
+            return call.failQuery(reason, Temporal.Failure(message: reason, source: "Swift").encoded())
         }
         call.respond(Temporal.QueryWorkflowResponse(queryResult: (value ?? .null).list))
     }
@@ -209,26 +223,12 @@ extension Execution {
     }
 }
 
-extension ExecutionRejection {
-    func fail(_ call: any ServiceCall) { call.fail(failure.status, details: failure.details) }
-
-    var failure: (status: GRPCStatus, details: StatusDetails?) {
-        switch self {
-        case .notFound(let reason): return (GRPCStatus(.notFound, reason), nil)
-        case .invalid(let reason): return (GRPCStatus(.invalidArgument, reason), nil)
-        case .outdated: return (GRPCStatus(.unavailable, "ended workflows were looked up too late: try again"), nil)
-        case .exhausted(let reason): return (GRPCStatus(.resourceExhausted, reason), nil)
-        case .precondition(let reason): return (GRPCStatus(.failedPrecondition, reason), nil)
-        case .alreadyStarted(let workflowID, let runID, let startRequestID, let firstRunID):
-            let failure = Temporal.WorkflowExecutionAlreadyStartedFailure(
-                startRequestID: startRequestID, runID: runID, firstExecutionRunID: firstRunID ?? runID)
-            let text = "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID)."
-            return (
-                GRPCStatus(.alreadyExists, text),
-                StatusDetails(
-                    "temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure", failure.encoded())
-            )
-        }
+extension Temporal.StartWorkflowExecutionRequest {
+    /// To what this request has left in the run.
+    func link(to runID: String, _ run: Execution?) -> Temporal.Link {
+        let execution = Temporal.WorkflowExecution(workflowID: workflowID, runID: runID)
+        guard run?.hasAttached(requestID) == true else { return execution.startLink }
+        return execution.link(toRequest: requestID, .workflowExecutionOptionsUpdated)
     }
 }
 
@@ -242,12 +242,14 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest {
             workflowIDReusePolicy: workflowIDReusePolicy, retryPolicy: retryPolicy, cronSchedule: cronSchedule,
             memo: memo,
             searchAttributes: searchAttributes, header: header, workflowStartDelay: workflowStartDelay,
-            workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority)
+            workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority,
+            links: links)
     }
 
     fileprivate var signal: Temporal.SignalWorkflowExecutionRequest {
         Temporal.SignalWorkflowExecutionRequest(
-            signalName: signalName, input: signalInput, identity: identity, requestID: requestID, header: header)
+            signalName: signalName, input: signalInput, identity: identity, requestID: requestID, header: header,
+            links: links)
     }
 }
 

@@ -241,6 +241,10 @@ public struct StateBatch: Sendable {
     public var schemaVersion: Int64 = 1
     /// From here on the machine of all runs keeps those of functions, too.
     public static let functionsSchemaVersion: Int64 = 4
+    /// From here on there is `engine`, which also says whether it does.
+    public static let engineSchemaVersion: Int64 = 5
+    /// What the machine of all runs keeps besides them; nil below protocol level 7.
+    public var engine: [UInt8]?
     /// Runs that are among the executions from now on.
     public var handedOverRuns: [LogIndex] = []
 
@@ -262,6 +266,7 @@ public struct StoredState: Sendable {
     public var newestForgottenExecution: LogIndex = 0
     public var searchAttributes: [String: Int32] = [:]
     public var resetPieces: [StoredResetPiece] = []
+    public var engine: [UInt8]?
     public var blob: [UInt8]?
     public var schemaVersion: Int64 = 1
 }

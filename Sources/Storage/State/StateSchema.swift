@@ -4,8 +4,8 @@ import RaftoralRaft
 /// The tables of a state store, and how older ones become them. docs/disk-format.md has the columns.
 enum StateSchema {
     /// The newest that is known. A file has the first one until its machine has settings, the second one until it has a run that
-    /// SDK workers advance, and the third one until runs of functions are kept like those.
-    static let version = StateBatch.functionsSchemaVersion
+    /// SDK workers advance, the third one until runs of functions are kept like those, and any of these until protocol level 7.
+    static let version = StateBatch.engineSchemaVersion
     private static let firstVersion: Int64 = 1
     /// "RAFT": tells the file from other databases.
     static let applicationID: Int64 = 0x5241_4654
@@ -69,6 +69,7 @@ enum StateSchema {
         CREATE TABLE IF NOT EXISTS search_attributes (name TEXT PRIMARY KEY, type INTEGER NOT NULL) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS reset_pieces (
             log_index INTEGER PRIMARY KEY, time_ms INTEGER NOT NULL, run_id TEXT NOT NULL, content BLOB NOT NULL);
+        CREATE TABLE IF NOT EXISTS engine (only INTEGER PRIMARY KEY CHECK (only = 1), state BLOB NOT NULL);
         """
 
     /// Creates the tables in a new file; refuses a file of a later version and files of other programs.
@@ -95,8 +96,8 @@ enum StateSchema {
             throw .damaged(file: database.path, offset: 68, reason: "it is not a state store")
         }
         if try database.number(
-            "SELECT count(*) FROM sqlite_schema WHERE name IN ('traces', 'requests', 'reset_pieces')")
-            < 3
+            "SELECT count(*) FROM sqlite_schema WHERE name IN ('traces', 'requests', 'reset_pieces', 'engine')")
+            < 4
         {
             try database.run(traces)
             try database.run(requests)
@@ -161,6 +162,9 @@ struct StateRows {
                     "INSERT OR REPLACE INTO forgotten_executions VALUES (1, ?)",
                     .number(batch.newestForgottenExecution.rawValue))
             }
+            if let engine = batch.engine {
+                try database.execute("INSERT OR REPLACE INTO engine VALUES (1, ?)", .bytes(engine))
+            }
             try write(searchAttributes: batch.searchAttributes)
             try write(resetPieces: batch.resetPieces)
             if batch.schemaVersion > 1 { try StateSchema.raiseVersion(database, to: batch.schemaVersion) }
@@ -182,6 +186,7 @@ struct StateRows {
             DELETE FROM execution_events WHERE run IN (SELECT run FROM executions WHERE remembered = 1);
             DELETE FROM executions WHERE remembered = 1; DELETE FROM search_attributes; DELETE FROM forgotten_executions;
             DELETE FROM variables; DELETE FROM answers; DELETE FROM requests; DELETE FROM origins; DELETE FROM reset_pieces;
+            DELETE FROM engine;
             """)
     }
 
@@ -297,6 +302,9 @@ struct StateRows {
             rawValue: UInt64(bitPattern: try database.number("SELECT newest FROM forgotten_executions")))
         state.searchAttributes = try searchAttributes()
         state.resetPieces = try resetPieces()
+        if state.schemaVersion >= StateBatch.engineSchemaVersion {
+            try each("SELECT state FROM engine") { state.engine = $0.bytes(0) }
+        }
         try each("SELECT node, window FROM origins ORDER BY node") { row in
             state.origins.append(StoredProposals(node: NodeID(row.number(0)), window: row.bytes(1)))
         }

@@ -1,0 +1,78 @@
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+extension Temporal.Failure {
+    /// Of the failure that an activity keeps between two attempts.
+    static let keptByteCountMax = 4 << 10
+    private static let keptDepthMax = 20
+
+    /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.
+    init?(reading bytes: [UInt8]) {
+        // message, source and stack_trace; and the type within application_failure_info.
+        let mended = { Self.replacingNUL(in: bytes[...], texts: [1, 2, 3], nested: [5: [1]]) }
+        guard let failure = (try? Self(decoding: bytes)) ?? (try? Self(decoding: mended())) else { return nil }
+        self = failure
+    }
+
+    private static func replacingNUL(
+        in bytes: ArraySlice<UInt8>, texts: Set<UInt64>, nested: [UInt64: Set<UInt64>] = [:]
+    ) -> [UInt8] {
+        var (fields, writer) = (ProtobufFields(bytes), ProtobufWriter())
+        while let (field, value) = try? fields.next() {
+            switch value {
+            case .number(let number): writer.number(field, number)
+            case .bytes(let text) where texts.contains(field):
+                writer.bytes(
+                    field,
+                    Array(text.split(separator: 0, omittingEmptySubsequences: false).joined(separator: "\u{FFFD}".utf8))
+                )
+            case .bytes(let content):
+                writer.bytes(field, nested[field].map { replacingNUL(in: content, texts: $0)[...] } ?? content)
+            }
+        }
+        return writer.bytes
+    }
+
+    /// No retry could end otherwise.
+    static func ofServer(_ message: String) -> Self {
+        Self(message: message, failureInfo: .serverFailureInfo(.init(nonRetryable: true)))
+    }
+
+    /// The failure itself if it is small, and else one that says so and has its beginning as the cause.
+    static func kept(_ bytes: [UInt8]) -> [UInt8] {
+        bytes.count <= keptByteCountMax ? bytes : tooLarge(bytes, isRetryable: true).encoded()
+    }
+
+    static func tooLarge(_ bytes: [UInt8], isRetryable: Bool) -> Self {
+        Self(
+            message: "Failure exceeds size limit.", source: "Server",
+            cause: cut(bytes, to: keptByteCountMax - 128, depth: keptDepthMax),
+            failureInfo: .serverFailureInfo(.init(nonRetryable: !isRetryable)))
+    }
+
+    /// Without details, and with as much of its type, its texts and its causes as fits.
+    private static func cut(_ bytes: [UInt8], to byteCount: Int, depth: Int) -> [UInt8] {
+        // Tags and lengths take less than this.
+        var left = byteCount - 32
+        guard left > 0, depth > 0, !bytes.isEmpty, let whole = Self(reading: bytes) else { return [] }
+        func take(_ text: String) -> String {
+            var end = text.utf8.index(text.startIndex, offsetBy: min(left, text.utf8.count))
+            while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
+            let part = String(text.unicodeScalars[..<end])
+            left -= part.utf8.count
+            return part
+        }
+        var short = Self()
+        switch whole.failureInfo {
+        case .applicationFailureInfo(let info):
+            short.failureInfo = .applicationFailureInfo(.init(type: take(info.type), nonRetryable: info.nonRetryable))
+        case .serverFailureInfo: short.failureInfo = whole.failureInfo
+        default: break
+        }
+        short.source = take(whole.source)
+        short.message = take(whole.message)
+        short.stackTrace = take(whole.stackTrace)
+        short.cause = cut(whole.cause, to: left, depth: depth - 1)
+        return short.encoded()
+    }
+}

@@ -71,7 +71,19 @@ final class Bench {
         return apply(.terminate(.init(request: .init(workflowExecution: execution, reason: "why"))))
     }
 
+    @discardableResult
+    func update(_ id: String, of workflowID: String = "w", input: [UInt8] = [1]) -> ExecutionResult {
+        let update = Temporal.Request(meta: .init(updateID: id), input: input)
+        return apply(.update(.init(request: .init(workflowExecution: .init(workflowID: workflowID), request: update))))
+    }
+
     // MARK: - Workers
+
+    func updateIDs(with task: TaskToken) -> [String] {
+        machine.run(task.run)?.workflowTaskAnswer(task, hasCache: false)?.messages.map(\.protocolInstanceID) ?? [
+            "no task"
+        ]
+    }
 
     /// Takes the workflow task that waits.
     func take(_ workflowID: String = "w", sticky: Bool = false, line: UInt = #line) -> TaskToken {
@@ -194,4 +206,24 @@ extension Temporal.Command.Attributes {
     static var continued: Self { .continueAsNewWorkflowExecutionCommandAttributes(.init()) }
 
     static var done: Self { .completeWorkflowExecutionCommandAttributes(.init()) }
+}
+
+/// What a worker says of an update.
+extension Temporal.Message {
+    init(_ id: String, _ type: String, _ body: [UInt8]) {
+        self.init(
+            id: "\(id)/\(type)", protocolInstanceID: id,
+            body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
+    }
+
+    static func acceptance(_ id: String) -> Self {
+        Self(id, "Acceptance", Temporal.Acceptance(acceptedRequestMessageID: id + "/request").encoded())
+    }
+
+    static func response(_ id: String) -> Self {
+        let outcome = Temporal.Outcome(value: .success([7])).encoded()
+        return Self(id, "Response", Temporal.Response(meta: .init(updateID: id), outcome: outcome).encoded())
+    }
+
+    static func rejection(_ id: String) -> Self { Self(id, "Rejection", Temporal.Rejection(failure: [9]).encoded()) }
 }

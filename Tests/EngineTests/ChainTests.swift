@@ -42,7 +42,8 @@ final class ChainTests: XCTestCase {
             bench.signal("waits")
             XCTAssertNil(bench.run.state.workflowTask)
             _ = call(bench)
-            XCTAssertEqual(bench.run.state.workflowTask?.isSpeculative, false)
+            bench.complete(bench.take(), .timer("t", 1_000))
+            XCTAssertEqual(bench.run.state.firstTaskMilliseconds, 0)
         }
     }
 

@@ -12,6 +12,7 @@ final class RunTests: XCTestCase {
         let bench = Bench()
         bench.start()
         for number in 0...Execution.endedSignalCountMin { bench.signal("s", requestID: "\(number)") }
+        bench.now += 61_000
         bench.complete(bench.take(), .done)
         let events = bench.events
         XCTAssertEqual(bench.signal("s", requestID: "1"), .done)
@@ -175,7 +176,9 @@ final class RunTests: XCTestCase {
             let policy = Temporal.RetryPolicy(
                 initialInterval: longest, backoffCoefficient: coefficient, maximumInterval: longest)
             bench.complete(bench.take(), .activity(retry: policy), .timer("t", .max))
-            for _ in 0..<3 where bench.run.wholeState.activities[0].isQueued { bench.end(bench.takeActivity(), .failed) }
+            for _ in 0..<3 where bench.run.wholeState.activities[0].isQueued {
+                bench.end(bench.takeActivity(), .failed)
+            }
             XCTAssertTrue(bench.run.isRunning)
         }
     }

@@ -8,31 +8,6 @@ import XCTest
 final class UpdateTests: XCTestCase {
     private let bench = Bench()
 
-    @discardableResult
-    private func update(_ id: String) -> ExecutionResult {
-        bench.apply(
-            .update(
-                .init(
-                    request: .init(
-                        workflowExecution: .init(workflowID: "w"), request: .init(meta: .init(updateID: id), input: [1])
-                    ))))
-    }
-
-    private func message(_ id: String, _ type: String, _ body: [UInt8]) -> Temporal.Message {
-        Temporal.Message(
-            id: "\(id)/\(type)", protocolInstanceID: id,
-            body: .init(typeUrl: "type.googleapis.com/temporal.api.update.v1.\(type)", value: body))
-    }
-    private func acceptance(_ id: String) -> Temporal.Message {
-        message(id, "Acceptance", Temporal.Acceptance(acceptedRequestMessageID: id + "/request").encoded())
-    }
-    private func response(_ id: String) -> Temporal.Message {
-        let outcome = Temporal.Outcome(value: .success([7])).encoded()
-        return message(id, "Response", Temporal.Response(meta: .init(updateID: id), outcome: outcome).encoded())
-    }
-    private func rejection(_ id: String) -> Temporal.Message {
-        message(id, "Rejection", Temporal.Rejection(failure: [9]).encoded())
-    }
     private func command(_ message: Temporal.Message) -> Temporal.Command.Attributes {
         .protocolMessageCommandAttributes(.init(messageID: message.id))
     }
@@ -44,15 +19,15 @@ final class UpdateTests: XCTestCase {
     }
 
     func test_anUpdateThatIsAnswered() throws {
-        XCTAssertEqual(update("u"), .updating(1))
-        XCTAssertEqual(update("u"), .updating(1), "the same update")
+        XCTAssertEqual(bench.update("u"), .updating(1))
+        XCTAssertEqual(bench.update("u"), .updating(1), "the same update")
         XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .admitted)
         let token = bench.take(sticky: true)
         let answer = try XCTUnwrap(bench.run.workflowTaskAnswer(token, hasCache: true))
         XCTAssertEqual(answer.messages.map(\.id), ["u/request"])
         XCTAssertEqual(answer.messages.first?.sequencingID, .eventID(5))
         XCTAssertEqual(answer.startedEventID, 6)
-        let messages = [acceptance("u"), response("u")]
+        let messages: [Temporal.Message] = [.acceptance("u"), .response("u")]
         bench.complete(token, command(messages[0]), command(messages[1]), messages: messages, cached: true)
         XCTAssertEqual(
             bench.events.suffix(5),
@@ -60,16 +35,18 @@ final class UpdateTests: XCTestCase {
                 "workflowTaskScheduled", "workflowTaskStarted", "workflowTaskCompleted",
                 "workflowExecutionUpdateAccepted", "workflowExecutionUpdateCompleted",
             ])
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .completed(Temporal.Outcome(value: .success([7])).encoded()))
+        XCTAssertEqual(
+            bench.run.stage(ofUpdate: "u", bench.machine.rules),
+            .completed(Temporal.Outcome(value: .success([7])).encoded()))
         bench.terminate()
-        XCTAssertEqual(update("u"), .updating(1), "its outcome stays")
-        guard case .refused(.notFound) = update("new") else { return XCTFail("a closed run takes an update") }
+        XCTAssertEqual(bench.update("u"), .updating(1), "its outcome stays")
+        guard case .refused(.notFound) = bench.update("new") else { return XCTFail("a closed run takes an update") }
     }
 
     func test_anUpdateThatIsRejectedLeavesNothing() {
         let before = bench.events
-        update("u")
-        let result = bench.complete(bench.take(sticky: true), messages: [rejection("u")], cached: true)
+        bench.update("u")
+        let result = bench.complete(bench.take(sticky: true), messages: [.rejection("u")], cached: true)
         XCTAssertEqual(result, .completed(next: nil, activities: [], resetEventID: 3))
         XCTAssertTrue(bench.effects.contains(.updateRejected(1, updateID: "u", failure: [9])))
         XCTAssertEqual(bench.events, before)
@@ -80,16 +57,16 @@ final class UpdateTests: XCTestCase {
 
     /// Events that come meanwhile are not lost with the rejection.
     func test_aRejectionBesideASignal() {
-        update("u")
+        bench.update("u")
         let token = bench.take(sticky: true)
         bench.signal("s")
-        XCTAssertEqual(bench.complete(token, messages: [rejection("u")]), .completed(next: nil, activities: []))
+        XCTAssertEqual(bench.complete(token, messages: [.rejection("u")]), .completed(next: nil, activities: []))
         XCTAssertEqual(
             bench.events.suffix(3), ["workflowTaskCompleted", "workflowExecutionSignaled", "workflowTaskScheduled"])
     }
 
     func test_aSignalTakesThePlaceOfATaskForAnUpdate() {
-        update("u")
+        bench.update("u")
         bench.signal("s")
         XCTAssertEqual(bench.events.suffix(2), ["workflowExecutionSignaled", "workflowTaskScheduled"])
         let token = bench.take(sticky: true)
@@ -99,7 +76,7 @@ final class UpdateTests: XCTestCase {
     func test_anUpdateThatComesWhileTheTaskIsOut() {
         bench.signal("s")
         let token = bench.take(sticky: true)
-        update("u")
+        bench.update("u")
         XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: true)?.messages, [])
         bench.complete(token)
         let next = bench.take()
@@ -107,7 +84,7 @@ final class UpdateTests: XCTestCase {
     }
 
     func test_aWorkerThatKnowsNoUpdates() {
-        update("u")
+        bench.update("u")
         bench.complete(bench.take(sticky: true), .timer("t", 1))
         guard case .updateRejected(1, "u", _)? = bench.effects.first(where: { "\($0)".contains("Rejected") }) else {
             return XCTFail("the caller hears nothing")
@@ -115,10 +92,10 @@ final class UpdateTests: XCTestCase {
     }
 
     func test_updatesThatTheirWorkflowLeavesOpen() {
-        update("accepted")
-        let accepted = acceptance("accepted")
+        bench.update("accepted")
+        let accepted = Temporal.Message.acceptance("accepted")
         bench.complete(bench.take(sticky: true), command(accepted), messages: [accepted])
-        update("admitted")
+        bench.update("admitted")
         bench.terminate()
         guard case .completed(let bytes) = bench.run.stage(ofUpdate: "accepted", bench.machine.rules),
             case .failure? = (try? Temporal.Outcome(decoding: bytes))?.value
@@ -127,11 +104,12 @@ final class UpdateTests: XCTestCase {
     }
 
     func test_limitsAndMistakes() {
-        for number in 0..<Execution.openUpdateCountMax { update("\(number)") }
-        guard case .refused(.exhausted) = update("one more") else { return XCTFail("there is no limit") }
+        for number in 0..<Execution.openUpdateCountMax { bench.update("\(number)") }
+        guard case .refused(.exhausted) = bench.update("one more") else { return XCTFail("there is no limit") }
         let wrong: [[Temporal.Message]] = [
-            [acceptance("?")], [response("0")], [acceptance("0"), acceptance("0")], [message("0", "Surprise", [])],
-            [message("0", "Acceptance", [0xFF])],
+            [.acceptance("?")], [.response("0")], [.acceptance("0"), .acceptance("0")],
+            [Temporal.Message("0", "Surprise", [])],
+            [Temporal.Message("0", "Acceptance", [0xFF])],
         ]
         for messages in wrong {
             let bench = Bench()
@@ -165,8 +143,8 @@ final class UpdateTests: XCTestCase {
     }
 
     func test_aReappliedUpdateReachesTheWorkerOnceByTheHistory() {
-        update("u")
-        bench.complete(bench.take(), messages: [acceptance("u"), response("u")])
+        bench.update("u")
+        bench.complete(bench.take(), messages: [.acceptance("u"), .response("u")])
         // The second reset begins after the event that the first one has added.
         for point: Int64 in [4, 8] {
             bench.apply(
@@ -177,7 +155,7 @@ final class UpdateTests: XCTestCase {
             XCTAssertEqual(bench.events.count { $0 == "workflowExecutionUpdateAdmitted" }, 1)
             let token = bench.take()
             XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: false)?.messages, [])
-            bench.complete(token, messages: [acceptance("u"), response("u")])
+            bench.complete(token, messages: [.acceptance("u"), .response("u")])
             XCTAssertEqual(bench.events.last, "workflowExecutionUpdateCompleted")
         }
     }
@@ -185,17 +163,17 @@ final class UpdateTests: XCTestCase {
     func test_anUpdateThatNoWorkerHasSeenDoesNotKeepItsRunFromEnding() {
         bench.signal("s")
         let token = bench.take()
-        update("u")
+        bench.update("u")
         bench.complete(token, .done)
         XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .unseen)
-        XCTAssertEqual(update("u"), .refused(.notFound("workflow execution already completed")))
+        XCTAssertEqual(bench.update("u"), .refused(.notFound("workflow execution already completed")))
     }
 
     func test_aFailingHandlerShowsInTheHistoryAndFurtherUpdatesAreRefused() {
-        update("u")
+        bench.update("u")
         bench.fail(bench.take())
         XCTAssertEqual(bench.events.suffix(2), ["workflowTaskFailed", "workflowTaskScheduled"])
         bench.fail(bench.take())
-        guard case .refused(.notReady) = update("next") else { return XCTFail("its caller would wait") }
+        guard case .refused(.notReady) = bench.update("next") else { return XCTFail("its caller would wait") }
     }
 }

@@ -1,4 +1,5 @@
 import RaftoralTemporalMessages
+import RaftoralWorkflow
 import XCTest
 
 @testable import RaftoralEngine
@@ -46,8 +47,10 @@ final class ValidationTests: XCTestCase {
             ([memo("a"), memo("a")], nil), ([memo("a"), memo("b")], .badModifyWorkflowPropertiesAttributes),
             (signals, nil), (signals + [.signal(to: "x")], .pendingSignalsLimitExceeded),
         ]
+        let context = ApplyContext(group: .firstWorkflows, index: 2, timeMilliseconds: bench.now)
+        let change = bench.machine.makeChange(context, bench.limits, otherByteCount: 0)
         for (commands, cause) in cases {
-            XCTAssertEqual(bench.run.problem(in: commands.map { .init(attributes: $0) })?.cause, cause)
+            XCTAssertEqual(bench.run.problem(in: commands.map { .init(attributes: $0) }, change)?.cause, cause)
         }
     }
 

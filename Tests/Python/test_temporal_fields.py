@@ -103,7 +103,6 @@ def decoded_fields(declared):
                 waiting.append(field.message_type)
 
 
-@pytest.mark.xfail(strict=True, reason="the engine does not read the new fields of protocol level 7 yet")
 def test_no_field_is_dropped(declared):
     dropped = [
         short_name(field)

@@ -97,9 +97,6 @@ extension Execution {
         attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
         attributes.retryPolicy = attributes.retryPolicy?.filled
         let addedByteCount = attributes.optionByteCount - Int(activities[place].optionByteCount)
-        if change.rules.boundsState, let reason = Validation.errorTypes(attributes.retryPolicy) {
-            throw .invalid(reason)
-        }
         guard hasRoom(for: addedByteCount, change) else {
             throw .invalid("the open activities of the workflow would take more than \(Self.openByteCountMax) bytes")
         }

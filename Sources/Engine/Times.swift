@@ -54,6 +54,10 @@ extension Temporal.RetryPolicy {
     fileprivate mutating func shortenDurations() {
         initialInterval.shorten()
         maximumInterval.shorten()
+        // Its default is 100 times the first wait.
+        if maximumInterval.milliseconds == 0, initialInterval.milliseconds / 10 > Temporal.Duration.secondsMax {
+            maximumInterval = Temporal.Duration(seconds: Temporal.Duration.secondsMax)
+        }
     }
 }
 

@@ -11,10 +11,6 @@ public enum Validation {
     public static let answerByteCountMax = (4 << 20) - (64 << 10)
     /// Of all payloads in one event, so that a page or a task with only that event can be sent.
     static let eventByteCountMax = answerByteCountMax - (64 << 10)
-    /// Of the list of error types in a retry policy, with 16 bytes for each.
-    static let errorTypeByteCountMax = 64 << 10
-    static let linkCountMax = 10
-    static let linkByteCountMax = 4_000
 
     public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {
         byteCount > payloadByteCountMax ? "\(field) size exceeds limit." : nil
@@ -26,21 +22,6 @@ public enum Validation {
 
     public static func queue(_ text: String) -> String? {
         text.isEmpty ? "TaskQueue is not set on request." : name(text, "TaskQueue")
-    }
-
-    public static func links(_ links: [[UInt8]]) -> String? {
-        if links.count > linkCountMax {
-            return "cannot attach more than \(linkCountMax) links per request, got \(links.count)"
-        }
-        return links.first { $0.count > linkByteCountMax }.map {
-            "link exceeds allowed size of \(linkByteCountMax), got \($0.count)"
-        }
-    }
-
-    static func errorTypes(_ policy: Temporal.RetryPolicy?) -> String? {
-        guard let byteCount = policy?.typeByteCount, byteCount > errorTypeByteCountMax else { return nil }
-        return
-            "NonRetryableErrorTypes take \(byteCount) bytes on retry policy; at most \(errorTypeByteCountMax) are allowed."
     }
 
     private static func event(_ byteCount: Int) -> String? {
@@ -88,13 +69,13 @@ public enum Validation {
                 "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
-        return name(start.requestID, "RequestId") ?? run(start) ?? links(start.links) ?? bounds(of: start)
+        return name(start.requestID, "RequestId") ?? run(start) ?? event(start.byteCount)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
         if signal.signalName.isEmpty { return "SignalName is not set on request." }
         return name(signal.signalName, "SignalName") ?? name(signal.requestID, "RequestId")
-            ?? payload(signal.input.count) ?? event(signal.input.count + signal.header.count) ?? links(signal.links)
+            ?? payload(signal.input.count) ?? event(signal.input.count + signal.header.count)
     }
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
@@ -117,10 +98,6 @@ public enum Validation {
         return names ?? timeouts ?? waits ?? sizes
     }
 
-    private static func bounds(of run: Temporal.StartWorkflowExecutionRequest) -> String? {
-        errorTypes(run.retryPolicy) ?? event(run.byteCount)
-    }
-
     // MARK: - Commands
 
     /// The limits that hold from protocol level 7 on.
@@ -131,15 +108,15 @@ public enum Validation {
             case .scheduleActivityTaskCommandAttributes(let asked):
                 (
                     .badScheduleActivityAttributes,
-                    errorTypes(asked.retryPolicy) ?? event(metadata + asked.input.count + asked.header.count)
+                    event(metadata + asked.input.count + asked.header.count)
                 )
             case .startChildWorkflowExecutionCommandAttributes(let child):
                 (
                     .badStartChildExecutionAttributes,
-                    errorTypes(child.retryPolicy) ?? event(metadata + child.request.byteCount)
+                    event(metadata + child.request.byteCount)
                 )
             case .continueAsNewWorkflowExecutionCommandAttributes(let next):
-                (.badContinueAsNewAttributes, bounds(of: next.request))
+                (.badContinueAsNewAttributes, event(next.request.byteCount))
             case .signalExternalWorkflowExecutionCommandAttributes(let signal):
                 (
                     .badSignalWorkflowExecutionAttributes,

@@ -231,7 +231,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         let names =
             Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
             ?? Validation.name(request.requestID, "RequestId")
-        return names ?? Validation.payload(request.input.count) ?? Validation.links(request.links)
+        return names ?? Validation.payload(request.input.count)
     }
 
     fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {

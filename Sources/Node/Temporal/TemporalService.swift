@@ -160,12 +160,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func requestCancelWorkflowExecution(
         _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
     ) {
-        guard check(request.namespace, call), accept(unless: Validation.links(request.links), call) else { return }
+        guard check(request.namespace, call) else { return }
         execute(.cancel(.init(request: request)), for: call) { _ in Temporal.RequestCancelWorkflowExecutionResponse() }
     }
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
-        guard check(request.namespace, call), accept(unless: Validation.links(request.links), call) else { return }
+        guard check(request.namespace, call) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
         execute(.terminate(.init(request: request)), for: call) { _ in Temporal.TerminateWorkflowExecutionResponse() }

@@ -1205,7 +1205,7 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_id_block__de
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_id_block__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors[1] =
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors[2] =
 {
   {
     "current_version",
@@ -1219,14 +1219,28 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_v
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "update_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, update_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name[] = {
   0,   /* field[0] = current_version */
+  1,   /* field[1] = update_time */
 };
-static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 4, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor =
 {
@@ -1236,10 +1250,10 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versio
   "Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo",
   "temporal.api.taskqueue.v1",
   sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo),
-  1,
+  2,
   temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors,
   temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name,
-  1,  temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges,
+  2,  temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_versioning_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

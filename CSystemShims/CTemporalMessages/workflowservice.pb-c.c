@@ -8224,9 +8224,29 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_act
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_activity_task_failed_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_descriptors NULL
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_indices_by_name NULL
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_response__number_ranges NULL
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_descriptors[1] =
+{
+  {
+    "failures",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse, n_failures),
+    offsetof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse, failures),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_indices_by_name[] = {
+  0,   /* field[0] = failures */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_activity_task_failed_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -8235,10 +8255,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_act
   "Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse),
-  0,
+  1,
   temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_descriptors,
   temporal__api__workflowservice__v1__respond_activity_task_failed_response__field_indices_by_name,
-  0,  temporal__api__workflowservice__v1__respond_activity_task_failed_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__respond_activity_task_failed_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_activity_task_failed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8358,9 +8378,29 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_act
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_descriptors NULL
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_indices_by_name NULL
-#define temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__number_ranges NULL
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_descriptors[1] =
+{
+  {
+    "failures",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse, n_failures),
+    offsetof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse, failures),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_indices_by_name[] = {
+  0,   /* field[0] = failures */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -8369,10 +8409,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_act
   "Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse),
-  0,
+  1,
   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_descriptors,
   temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__field_indices_by_name,
-  0,  temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -36,6 +36,10 @@ extension Execution {
         child.workflowTaskTimeout = Temporal.Duration(
             milliseconds: Self.workflowTaskTimeout(child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }
+        if change.rules.recordsDetails {
+            if child.workflowIDReusePolicy == .unspecified { child.workflowIDReusePolicy = .allowDuplicate }
+            child.searchAttributes?.addTypes(change.attributeTypes)
+        }
         let initiatedID = append(
             .startChildWorkflowExecutionInitiatedEventAttributes(
                 Temporal.StartChildWorkflowExecutionInitiatedEventAttributes(

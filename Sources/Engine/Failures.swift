@@ -43,7 +43,7 @@ extension Temporal.Failure {
         bytes.count <= keptByteCountMax ? bytes : tooLarge(bytes, isRetryable: true).encoded()
     }
 
-    static func tooLarge(_ bytes: [UInt8], isRetryable: Bool) -> Self {
+    public static func tooLarge(_ bytes: [UInt8], isRetryable: Bool) -> Self {
         Self(
             message: "Failure exceeds size limit.", source: "Server",
             cause: cut(bytes, to: keptByteCountMax - 128, depth: keptDepthMax),

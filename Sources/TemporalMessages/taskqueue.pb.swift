@@ -410,9 +410,11 @@ extension Temporal.TaskIdBlock: ProtobufMessage {
 extension Temporal {
     public struct TaskQueueVersioningInfo: ComparedByEncoding {
         public var currentVersion: String
+        public var updateTime: Temporal.Timestamp?
 
-        public init(currentVersion: String = "") {
+        public init(currentVersion: String = "", updateTime: Temporal.Timestamp? = nil) {
             self.currentVersion = currentVersion
+            self.updateTime = updateTime
         }
     }
 }
@@ -432,11 +434,13 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            currentVersion: try FieldReader.text(raw.pointee.current_version, "temporal.api.taskqueue.v1.TaskQueueVersioningInfo.current_version"))
+            currentVersion: try FieldReader.text(raw.pointee.current_version, "temporal.api.taskqueue.v1.TaskQueueVersioningInfo.current_version"),
+            updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.current_version = writer.text(self.currentVersion)
+        raw.pointee.update_time = writer.message(self.updateTime)
     }
 }
 

@@ -1798,7 +1798,11 @@ extension Temporal.RespondActivityTaskFailedRequest: ProtobufMessage {
 
 extension Temporal {
     public struct RespondActivityTaskFailedResponse: ComparedByEncoding {
-        public init() {
+        /// What was recorded instead of a failure that is too large.
+        public var failures: [[UInt8]]
+
+        public init(failures: [[UInt8]] = []) {
+            self.failures = failures
         }
     }
 }
@@ -1817,10 +1821,13 @@ extension Temporal.RespondActivityTaskFailedResponse: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode(self) }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_failures = self.failures.count
+        raw.pointee.failures = writer.list(self.failures) { element in writer.bytes(element) }
     }
 }
 
@@ -1883,7 +1890,11 @@ extension Temporal.RespondActivityTaskFailedByIdRequest: ProtobufMessage {
 
 extension Temporal {
     public struct RespondActivityTaskFailedByIdResponse: ComparedByEncoding {
-        public init() {
+        /// What was recorded instead of a failure that is too large.
+        public var failures: [[UInt8]]
+
+        public init(failures: [[UInt8]] = []) {
+            self.failures = failures
         }
     }
 }
@@ -1902,10 +1913,13 @@ extension Temporal.RespondActivityTaskFailedByIdResponse: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode(self) }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_failures = self.failures.count
+        raw.pointee.failures = writer.list(self.failures) { element in writer.bytes(element) }
     }
 }
 

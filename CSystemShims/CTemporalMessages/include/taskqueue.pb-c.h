@@ -172,10 +172,11 @@ struct  Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo
 {
   ProtobufCMessage base;
   char *current_version;
+  Temporal__Api__Common__V1__Timestamp *update_time;
 };
 #define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSIONING_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Temporal__Api__Taskqueue__V1__TaskQueueConfig

@@ -736,10 +736,15 @@ struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedRequest
 struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedResponse
 {
   ProtobufCMessage base;
+  /*
+   * what was recorded instead of a failure that is too large
+   */
+  size_t n_failures;
+  ProtobufCBinaryData *failures;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_activity_task_failed_response__descriptor) \
-     }
+    , 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest
@@ -761,10 +766,15 @@ struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdRequest
 struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskFailedByIdResponse
 {
   ProtobufCMessage base;
+  /*
+   * what was recorded instead of a failure that is too large
+   */
+  size_t n_failures;
+  ProtobufCBinaryData *failures;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_ACTIVITY_TASK_FAILED_BY_ID_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_activity_task_failed_by_id_response__descriptor) \
-     }
+    , 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondActivityTaskCanceledRequest

@@ -49,6 +49,7 @@ protocol ServiceCall: AnyObject {
     var clientName: String { get }
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
+    /// Without `details`, a caller of Temporal's API gets those that are usual for the status.
     func fail(_ status: GRPCStatus, details: StatusDetails?)
 }
 
@@ -97,9 +98,9 @@ extension ServiceCall {
         }
     }
 
-    func fail(_ code: GRPCCode, _ message: String) { fail(GRPCStatus(code: code, message: message)) }
+    func fail(_ code: GRPCCode, _ message: String) { fail(GRPCStatus(code: code, message: message), details: nil) }
 
-    func fail(_ failure: CommandError) { fail(failure.status) }
+    func fail(_ failure: CommandError) { fail(failure.status, details: nil) }
 }
 
 extension CommandError {

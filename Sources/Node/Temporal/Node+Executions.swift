@@ -159,14 +159,11 @@ private final class RelayedCall: ServiceCall {
         if isForwarded { call.respond(ForwardedAnswer(response: bytes)) } else { call.respond(bytes) }
     }
 
-    func fail(_ status: GRPCStatus) {
-        // The asking node looks for the leader again.
-        if !isForwarded || status.code == .unavailable { return call.fail(status) }
-        fail(status, details: nil)
-    }
+    func fail(_ status: GRPCStatus) { fail(status, details: nil) }
 
     func fail(_ status: GRPCStatus, details: StatusDetails?) {
-        guard isForwarded else { return call.fail(status, details: details) }
+        // After `UNAVAILABLE` the asking node looks for the leader again.
+        guard isForwarded, status.code != .unavailable else { return call.fail(status, details: details) }
         call.respond(
             ForwardedAnswer(
                 code: UInt32(status.code.rawValue), message: status.message, details: details?.encoded ?? []))

@@ -35,11 +35,7 @@ extension ExecutionRejection {
     private static func exhausted(_ reason: String, _ cause: Temporal.ResourceExhaustedCause) -> (
         GRPCStatus, StatusDetails?
     ) {
-        let details = Temporal.ResourceExhaustedFailure(cause: cause, scope: .namespace)
-        return (
-            GRPCStatus(.resourceExhausted, reason),
-            StatusDetails("temporal.api.errordetails.v1.ResourceExhaustedFailure", details.encoded())
-        )
+        (GRPCStatus(.resourceExhausted, reason), StatusDetails.exhausted(cause, in: .namespace))
     }
 
     private static func exists(
@@ -53,7 +49,8 @@ extension ExecutionRejection {
 
     /// Says of each of the two operations of an update-with-start what became of it.
     func failOperations(_ call: any ServiceCall, isOfStart: Bool) {
-        let (status, details) = failure
+        let status = failure.status
+        let details = failure.details ?? StatusDetails.usual(for: status)
         typealias Status = Temporal.MultiOperationExecutionFailure.OperationStatus
         let reason = Status(
             code: Int32(status.code.rawValue), message: status.message,

@@ -1,5 +1,6 @@
 import RaftoralMessages
 import RaftoralProtobuf
+import RaftoralTemporalMessages
 import RaftoralTransport
 
 /// What an error tells programs besides its code and text: a `google.protobuf.Any`, sent within a `google.rpc.Status` in the
@@ -16,6 +17,21 @@ struct StatusDetails {
         encoded = any.bytes
     }
 
+    /// What Temporal's server sends with every status of this code.
+    static func usual(for status: GRPCStatus) -> Self? {
+        switch status.code {
+        case .notFound: Self("temporal.api.errordetails.v1.NotFoundFailure", [])
+        // A message that is too large is refused by its gRPC library, which knows no details.
+        case .resourceExhausted where !status.message.hasPrefix("grpc: "): .exhausted(.systemOverloaded, in: .system)
+        default: nil
+        }
+    }
+
+    static func exhausted(_ cause: Temporal.ResourceExhaustedCause, in scope: Temporal.ResourceExhaustedScope) -> Self {
+        let failure = Temporal.ResourceExhaustedFailure(cause: cause, scope: scope)
+        return Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", failure.encoded())
+    }
+
     func status(_ status: GRPCStatus) -> [UInt8] {
         var writer = ProtobufWriter()
         writer.number(1, UInt64(status.code.rawValue))
@@ -29,6 +45,7 @@ extension UnaryCall {
     static var detailsName: String { "grpc-status-details-bin" }
 
     func fail(_ status: GRPCStatus, details: StatusDetails?) {
+        let details = details ?? (path.hasPrefix("/temporal.") ? .usual(for: status) : nil)
         if let details { _ = responseTrailers.add(Self.detailsName, bytes: details.status(status)) }
         fail(status)
     }

@@ -6,7 +6,7 @@ import RaftoralWorkflow
 
 extension TemporalService {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.execution, call) else { return }
         read(for: call) { machine in
             find(request.execution, machine, call) { call.respond($0.description) }
         }
@@ -21,7 +21,7 @@ extension Execution {
             execution: execution, type: request.workflowType,
             startTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
             closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: state.status,
-            historyLength: isRunning ? visibleEventCount : state.eventCount,
+            historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentExecution: state.parent?.execution,
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
@@ -62,7 +62,7 @@ extension Execution {
                 executionExpirationTime: executionTimeout == 0
                     ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
                 runExpirationTime: state.expiresMilliseconds == 0
-                    ? nil : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
+                    ? .never : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
                 cancelRequested: state.isCancelRequested,
                 originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
                 resetRunID: state.resetRunID, requestIDInfos: requestIDs))
@@ -79,12 +79,19 @@ extension Execution {
     }
 }
 
+extension Temporal.Timestamp {
+    /// The beginning of the year 1. Temporal's server sends it for a time that is not set, and Go's `IsZero` is true for it.
+    static var never: Self { Self(seconds: -62_135_596_800) }
+}
+
 extension PendingActivity {
     fileprivate var info: Temporal.PendingActivityInfo {
         func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
             milliseconds == 0 ? nil : Temporal.Timestamp(milliseconds: milliseconds)
         }
         let isStarted = startedIndex > 0
+        var options = options
+        options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
         let close = attributes.scheduleToCloseTimeout.milliseconds
         return Temporal.PendingActivityInfo(
             activityID: attributes.activityID, activityType: attributes.activityType,

@@ -14,7 +14,7 @@ extension TemporalService {
     func getWorkflowExecutionHistory(
         _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest
     ) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.execution, call) else { return }
         read(for: call) { machine in
             find(request.execution, request.nextPageToken, machine, call) { run, first in
                 if let answer = page(request, run, first, call) { return call.respond(answer) }
@@ -79,9 +79,15 @@ extension TemporalService {
         let index = run.id.index
         var timer: (any ScheduledTimer)?
         let key = node.runWaiters.add(index) { [group] _ in
-            guard let run = group.executions?.run(index) else {
+            // A full cluster evicts a run as it ends. After a snapshot, only the state store knows of its end.
+            guard let run = group.executions?.run(index) ?? (run.isRunning ? nil : run) else {
                 timer?.cancel()
-                call.fail(.notFound, "the run ended and is not remembered any more")
+                find(.index(index), call) { stored in
+                    guard let answer = page(request, stored, first, call) else {
+                        return call.fail(.unavailable, "the run cannot be read now: try again")
+                    }
+                    call.respond(answer)
+                }
                 return true
             }
             guard let answer = page(request, run, first, call) else { return false }
@@ -107,10 +113,10 @@ extension TemporalService {
     func getWorkflowExecutionHistoryReverse(
         _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest
     ) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.execution, call) else { return }
         read(for: call) { machine in
             find(request.execution, request.nextPageToken, machine, call) { run, position in
-                let count = run.hasTransientTask ? run.history.count : run.visibleEventCount
+                let count = run.lastingEventCount
                 let last = request.nextPageToken.isEmpty ? count : min(max(position, 0), count)
                 let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
                 call.respond(
@@ -124,6 +130,9 @@ extension TemporalService {
 extension Execution {
     /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
     fileprivate var hasTransientTask: Bool { state.workflowTask?.isTransient ?? false }
+
+    /// Of the events that are stored, or will be when the pending task ends.
+    var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }
 
     /// Events from `last` back to the first one, and the id of the one before them.
     fileprivate func reversePage(from last: Int64, countMax: Int64) -> (events: [UInt8], next: Int64) {

@@ -8,7 +8,7 @@ import RaftoralWorkflow
 // What operators do to workflows that have gone wrong.
 extension TemporalService {
     func resetWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.ResetWorkflowExecutionRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.workflowExecution, call) else { return }
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
@@ -133,7 +133,7 @@ extension TemporalService {
         command: @escaping (Temporal.WorkflowExecution, String) -> ExecutionCommand,
         response: @escaping (ExecutionResult) -> (any WireMessage)?
     ) {
-        guard check(namespace, call) else { return }
+        guard check(namespace, execution, call) else { return }
         read(for: call) { machine in
             find(execution, machine, call) { run in
                 let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)

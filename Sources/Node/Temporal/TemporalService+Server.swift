@@ -40,7 +40,8 @@ extension TemporalService {
                 name: Self.namespace, state: .registered, description: "All workflows of this cluster.",
                 id: node.clusterID,
                 capabilities: Temporal.NamespaceInfo.Capabilities(
-                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true),
+                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
+                    workerPollCompleteOnShutdown: (group.executions?.rules.level ?? 0) >= Version.rulesLevel),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),
                     memoSizeLimitError: Int64(Validation.payloadByteCountMax))),

@@ -21,7 +21,7 @@ extension TemporalService {
                 Temporal.DescribeTaskQueueResponse(
                     pollers: queue.pollers, stats: queue.stats,
                     taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
-                    versioningInfo: .init(currentVersion: "__unversioned__"),
+                    versioningInfo: .init(currentVersion: "__unversioned__", updateTime: .never),
                     config: request.reportConfig ? .init() : nil,
                     effectiveRateLimit: queue.rateLimit,
                     statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))

@@ -15,7 +15,9 @@ extension TemporalService {
     private typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
-        guard check(request.namespace, call), accept(unless: request.problem, call) else { return }
+        guard check(request.namespace, request.workflowExecution, call), accept(unless: request.problem, call) else {
+            return
+        }
         update(call, prepared(request))
     }
 
@@ -43,7 +45,7 @@ extension TemporalService {
     func pollWorkflowExecutionUpdate(
         _ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest
     ) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.updateRef?.workflowExecution, call) else { return }
         guard let updateID = request.updateRef?.updateID else {
             return call.fail(.invalidArgument, "UpdateRef is not set on request.")
         }

@@ -26,7 +26,7 @@ extension TemporalService {
             for heartbeat in request.workerHeartbeat { try dispatcher.workers.record(heartbeat, now: dispatcher.now) }
             call.respond(Temporal.RecordWorkerHeartbeatResponse())
         } catch {
-            call.fail(error)
+            call.fail(error, details: nil)
         }
     }
 

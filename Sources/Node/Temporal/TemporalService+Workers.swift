@@ -33,7 +33,9 @@ extension TemporalService {
     }
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
-        guard check(request.namespace, call), require(level: Version.resetsLevel, call) else { return }
+        guard check(request.namespace, request.execution, call), require(level: Version.resetsLevel, call) else {
+            return
+        }
         execute(.resetStickyQueue(.init(execution: request.execution)), for: call) { _ in
             Temporal.ResetStickyTaskQueueResponse()
         }
@@ -172,7 +174,9 @@ extension TemporalService {
             target: ActivityTarget(token: token), identity: request.identity, outcome: .failed,
             content: request.failure,
             heartbeatDetails: request.lastHeartbeatDetails)
-        execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskFailedResponse() }
+        execute(.endActivity(end), for: call) { _ in
+            Temporal.RespondActivityTaskFailedResponse(failures: end.replacedFailures)
+        }
     }
 
     func respondActivityTaskFailedById(
@@ -184,7 +188,9 @@ extension TemporalService {
         let end = ExecutionCommand.EndActivity(
             target: target, identity: request.identity, outcome: .failed, content: request.failure,
             heartbeatDetails: request.lastHeartbeatDetails)
-        execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskFailedByIdResponse() }
+        execute(.endActivity(end), for: call) { _ in
+            Temporal.RespondActivityTaskFailedByIdResponse(failures: end.replacedFailures)
+        }
     }
 
     func respondActivityTaskCanceled(
@@ -206,5 +212,12 @@ extension TemporalService {
         let end = ExecutionCommand.EndActivity(
             target: target, identity: request.identity, outcome: .canceled, content: request.details)
         execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCanceledByIdResponse() }
+    }
+}
+
+extension ExecutionCommand.EndActivity {
+    fileprivate var replacedFailures: [[UInt8]] {
+        content.count > Validation.payloadByteCountMax
+            ? [Temporal.Failure.tooLarge(content, isRetryable: false).encoded()] : []
     }
 }

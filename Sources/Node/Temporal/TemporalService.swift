@@ -37,6 +37,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
         return false
     }
 
+    /// For a call about one run. False: it has failed.
+    func check(_ namespace: String, _ execution: Temporal.WorkflowExecution?, _ call: any ServiceCall) -> Bool {
+        let isNamed = execution.map { !$0.workflowID.isEmpty || !$0.runID.isEmpty } ?? false
+        return check(namespace, call) && accept(unless: isNamed ? nil : "WorkflowId is not set on request.", call)
+    }
+
     /// False: the call has failed with the problem.
     func accept(unless problem: String?, _ call: any ServiceCall) -> Bool {
         if let problem { call.fail(.invalidArgument, problem) }
@@ -145,7 +151,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     // MARK: - Signals and ends
 
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.workflowExecution, call) else { return }
         guard accept(unless: Validation.signal(request), call) else { return }
         execute(.signal(.init(request: request)), for: call) { [group] _ in
             var execution = request.workflowExecution ?? .init()
@@ -160,12 +166,12 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     func requestCancelWorkflowExecution(
         _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
     ) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.workflowExecution, call) else { return }
         execute(.cancel(.init(request: request)), for: call) { _ in Temporal.RequestCancelWorkflowExecutionResponse() }
     }
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.workflowExecution, call) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
         execute(.terminate(.init(request: request)), for: call) { _ in Temporal.TerminateWorkflowExecutionResponse() }
@@ -174,7 +180,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     // MARK: - Queries
 
     func queryWorkflow(_ call: any ServiceCall, _ request: Temporal.QueryWorkflowRequest) {
-        guard check(request.namespace, call) else { return }
+        guard check(request.namespace, request.execution, call) else { return }
         guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
         guard !query.queryType.isEmpty else { return call.fail(.invalidArgument, "QueryType is not set on request.") }
         let size = query.queryArgs.count + query.header.count

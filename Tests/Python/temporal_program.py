@@ -25,7 +25,10 @@ def output(program):
 def development_server(processes, *flags):
     """Starts Temporal's own server, in memory, and returns its address."""
     port = free_port()
-    flags += ("--dynamic-config-value", "frontend.enableServerVersionCheck=false")
+    # With several partitions of a queue, a poll may wait for a minute while a task is in another partition.
+    partitions = [f"matching.numTaskqueue{side}Partitions=1" for side in ("Read", "Write")]
+    for setting in ["frontend.enableServerVersionCheck=false", *partitions]:
+        flags += ("--dynamic-config-value", setting)
     server = launch(processes, "server", "start-dev", "--headless", "--ip", "127.0.0.1", "--port", port, *flags)
 
     def runs():

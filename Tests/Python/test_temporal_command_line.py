@@ -88,6 +88,18 @@ def test_the_history_of_a_failing_task_ends_with_the_failure(temporal):
     assert temporal.json("workflow show -w misspelt")["events"][-1]["eventType"] == "EVENT_TYPE_WORKFLOW_TASK_FAILED"
 
 
+@pytest.mark.parametrize("mode", ["", "--legacy-mode"])
+def test_task_queues_are_described_with_their_workers(temporal, mode):
+    wait_for("the worker polls", lambda: "the-worker" in temporal.text(f"task-queue describe --task-queue commands {mode}"))
+    assert "the-worker" not in temporal.text(f"task-queue describe --task-queue unknown {mode}")
+
+
+def test_the_backlog_of_a_task_queue_is_described(temporal):
+    temporal.start("waiting", queue="backlog")
+    described = temporal.json("task-queue describe --task-queue backlog --task-queue-type workflow")
+    assert [stats["approximateBacklogCount"] for stats in described["stats"]] == [1]
+
+
 @pytest.mark.parametrize(
     "name", ["execute at a follower", "execute at the other follower", "execute through a balancer", "result", "show --follow"]
 )

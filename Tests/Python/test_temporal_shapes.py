@@ -1,0 +1,97 @@
+"""Answers and errors have the shape that Temporal's server gives them. Both servers run, and get the same calls.
+
+The scenes are in temporal_scenes.py. A submessage that is missing belongs into `always_sent` of proto/temporal/swift.toml.
+"""
+
+import fnmatch
+import pathlib
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from nodes import Processes
+from temporal_differences import differences
+from temporal_player import Player, Refusal
+from temporal_program import development_server
+from temporal_scenes import SCENES
+
+# The differences that are accepted, by reason: patterns for their subjects.
+EXCEPTIONS = {
+    "announces a feature that we do not have": [
+        "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments", "Capabilities.nexus",
+        "*.supports_schedules", "Capabilities.standalone_activit*", "Capabilities.reported_problems_search_attribute",
+        "Capabilities.poller_autoscaling", "Limits.workflow_task_completion_size_limit_error",
+        "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
+    ],
+    "is sent only now and then, and only by servers that announce poller_autoscaling": ["*.poller_scaling_decision"],
+    "describes the storage or the replication of Temporal's server": [
+        "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "GetClusterInfoResponse.*failover_version*",
+        "NamespaceConfig.custom_search_attribute_aliases/*", "TaskIdBlock.*", "TaskQueueStatus.*_level",
+    ],
+    "SDKs read the name of the namespace, and there is only one": ["*namespace_id"],
+    "is a search attribute that we do not set": [
+        "ListSearchAttributesResponse.system_attributes/*", "GetSearchAttributesResponse.keys/*",
+        "SearchAttributes.indexed_fields/BuildIds", "SearchAttributes.indexed_fields/BinaryChecksums",
+        "SearchAttributes.indexed_fields/TemporalPauseInfo",
+    ],
+    "is an estimate, which depends on the moment": [
+        "*.backlog_count_hint", "TaskQueueStats.approximate_backlog_count", "TaskQueueStats.tasks_*_rate",
+    ],
+    "no SDK reads it, and a neighboring event tells the same": [
+        "TimerCanceledEventAttributes.identity", "ActivityTaskStartedEventAttributes.identity",
+        "WorkflowExecutionSignaledEventAttributes.request_id", "WorkflowExecutionExtendedInfo.last_reset_time",
+    ],
+    "is deprecated, and the reset points have the build id": [
+        "ResetPointInfo.binary_checksum", "WorkflowExecutionInfo.most_recent_worker_version_stamp",
+        "WorkflowTaskStartedEventAttributes.worker_version",
+    ],
+    "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
+    "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
+    "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],
+}  # fmt: skip
+
+
+def is_excepted(subject):
+    return any(fnmatch.fnmatchcase(subject, pattern) for patterns in EXCEPTIONS.values() for pattern in patterns)
+
+
+def play(channel, name):
+    player = Player(channel, name)
+    SCENES[name](player)
+    return player.steps
+
+
+@pytest.fixture(scope="module")
+def plays(program, tmp_path_factory):
+    """For each scene, futures of its steps on Temporal's server and on ours. The scenes run at once, so that their waits overlap."""
+    processes = Processes(program, tmp_path_factory.mktemp("shapes"))
+    with ThreadPoolExecutor(24) as executor:
+        try:
+            node = processes.node("--bootstrap")
+            reference = development_server(processes, "--search-attribute", "KeyA=Keyword", "--search-attribute", "NumA=Int")
+            types = {"KeyA": "INDEXED_VALUE_TYPE_KEYWORD", "NumA": "INDEXED_VALUE_TYPE_INT"}
+            Player(node.wait_until_running().channel, "setup").call("AddSearchAttributes", search_attributes=types)
+            with grpc.insecure_channel(reference) as theirs:
+                yield {name: [executor.submit(play, channel, name) for channel in (theirs, node.channel)] for name in SCENES}
+        finally:
+            processes.end_all()
+
+
+@pytest.mark.parametrize("scene", SCENES)
+def test_a_client_misses_nothing_that_temporal_sends(plays, scene):
+    theirs, ours = (future.result() for future in plays[scene])
+    found = [
+        f"call {number}, {their.method}: {subject} {description}"
+        for number, (their, our) in enumerate(zip(theirs, ours, strict=True))
+        for subject, description in differences(their, our)
+        if not is_excepted(subject)
+    ]
+    assert not found, "\n".join(found)
+
+
+def test_every_served_call_succeeds_in_some_scene(plays):
+    files = (pathlib.Path(__file__).resolve().parents[2] / "proto/temporal").glob("*.proto")
+    served = {name for file in files for name in re.findall(r"^\s*rpc (\w+)", file.read_text(), re.MULTILINE)}
+    made = {step.method for _, ours in plays.values() for step in ours.result() if not isinstance(step.outcome, Refusal)}
+    assert served == made

@@ -5879,7 +5879,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor =
   (ProtobufCMessageInit) raftoral__engine__parent_closed__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[8] =
 {
   {
     "update_id",
@@ -5965,12 +5965,25 @@ static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failed_task_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowUpdate, failed_task_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__workflow_update__field_indices_by_name[] = {
   3,   /* field[3] = accepted_event_id */
   5,   /* field[5] = admitted_event_id */
   1,   /* field[1] = admitted_index */
   4,   /* field[4] = completed_event_id */
+  7,   /* field[7] = failed_task_count */
   2,   /* field[2] = request */
   6,   /* field[6] = suspect */
   0,   /* field[0] = update_id */
@@ -5978,7 +5991,7 @@ static const unsigned raftoral__engine__workflow_update__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
 {
@@ -5988,7 +6001,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   "Raftoral__Engine__WorkflowUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__WorkflowUpdate),
-  7,
+  8,
   raftoral__engine__workflow_update__field_descriptors,
   raftoral__engine__workflow_update__field_indices_by_name,
   1,  raftoral__engine__workflow_update__number_ranges,

@@ -18,7 +18,7 @@ extension Execution {
         // Code that fails may be mended by the next attempt, or by the next worker.
         let mayPass = [.unspecified, .workflowWorkerUnhandledFailure, .nonDeterministicError].contains(cause)
         let hadQueries = isTooLarge && failQueries(&change)
-        let hadUpdates = !hadQueries && (!mayPass || isTaskFailing) && abortUpdates(of: task, &change)
+        let hadUpdates = !hadQueries && (!mayPass || countFailure(of: task, change)) && abortUpdates(of: task, &change)
         if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates {
             return terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
         }
@@ -78,7 +78,7 @@ extension Execution {
     func timeOutWorkflowTask(_ change: inout Change) {
         guard let task = state.workflowTask else { return }
         // Workers report only their first failures.
-        if isTaskFailing { _ = abortUpdates(of: task, &change) }
+        if countFailure(of: task, change) { _ = abortUpdates(of: task, &change) }
         endInVain(task, &change) { ids in
             .workflowTaskTimedOutEventAttributes(
                 Temporal.WorkflowTaskTimedOutEventAttributes(

@@ -5,6 +5,8 @@ import RaftoralTemporalMessages
 extension Execution {
     static let openUpdateCountMax = 10
     static let updateCountMax = 2_000
+    /// Of the tasks of one update: an attempt in a sticky queue, and the 3 after which a task counts as failing.
+    private static let failedTaskCountMax: Int32 = 4
 
     /// Keeps the update until a worker has said what it thinks of it. The same id is the same update.
     func admit(
@@ -64,6 +66,20 @@ extension Execution {
     var hasWaitingUpdates: Bool { state.updates.contains { $0.request != nil } }
 
     var waitingUpdateByteCount: Int { state.updates.reduce(0) { $0 + ($1.request?.input.count ?? 0) } }
+
+    /// The task has failed in a way that may pass. True: that has happened so often that its updates may be the cause.
+    ///
+    /// Each new event makes the next attempt a first one, so in a busy run only the updates can keep count.
+    func countFailure(of task: PendingWorkflowTask, _ change: borrowing Change) -> Bool {
+        var isRepeated = isTaskFailing
+        guard change.rules.abortsUpdates else { return isRepeated }
+        for update in updates(with: task) where update.admittedEventID == 0 {
+            guard let place = place(ofUpdate: update.updateID, change.rules) else { continue }
+            state.updates[place].failedTaskCount += 1
+            if state.updates[place].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
+        }
+        return isRepeated
+    }
 
     /// The task has broken. An update that came with it alone fails; several are tried one by one. False: there was none.
     func abortUpdates(of task: PendingWorkflowTask, _ change: inout Change) -> Bool {

@@ -1990,8 +1990,10 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var admittedEventID: Int64
     /// It came with a task that broke, beside others: it gets a task of its own.
     public var isSuspect: Bool
+    /// Of the tasks that it came with, and that failed or timed out.
+    public var failedTaskCount: Int32
 
-    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false) {
+    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false, failedTaskCount: Int32 = 0) {
         self.updateID = updateID
         self.admittedIndex = admittedIndex
         self.request = request
@@ -1999,6 +2001,7 @@ public struct WorkflowUpdate: ComparedByEncoding {
         self.completedEventID = completedEventID
         self.admittedEventID = admittedEventID
         self.isSuspect = isSuspect
+        self.failedTaskCount = failedTaskCount
     }
 }
 
@@ -2023,7 +2026,8 @@ extension WorkflowUpdate: ProtobufMessage {
             acceptedEventID: raw.pointee.accepted_event_id,
             completedEventID: raw.pointee.completed_event_id,
             admittedEventID: raw.pointee.admitted_event_id,
-            isSuspect: raw.pointee.suspect != 0)
+            isSuspect: raw.pointee.suspect != 0,
+            failedTaskCount: raw.pointee.failed_task_count)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2034,6 +2038,7 @@ extension WorkflowUpdate: ProtobufMessage {
         raw.pointee.completed_event_id = self.completedEventID
         raw.pointee.admitted_event_id = self.admittedEventID
         raw.pointee.suspect = self.isSuspect ? 1 : 0
+        raw.pointee.failed_task_count = self.failedTaskCount
     }
 }
 

@@ -136,6 +136,19 @@ final class ProgressTests: XCTestCase {
         XCTAssertEqual(bench.updateIDs(with: bench.take()), [])
     }
 
+    func test_anUpdateWhoseCodeKeepsFailingFailsUnderSteadySignalsToo() {
+        bench.complete(bench.take())
+        bench.update("u")
+        for number in 0..<4 {
+            let task = bench.take()
+            XCTAssertEqual(bench.updateIDs(with: task), ["u"])
+            bench.signal("s\(number)")
+            bench.fail(task)
+        }
+        XCTAssertTrue(bench.effects.contains(.updateAborted(1, updateID: "u")))
+        XCTAssertEqual(bench.updateIDs(with: bench.take()), [])
+    }
+
     func test_aRejectedUpdateLeavesAStartDelayAsItWas() {
         bench.request.workflowStartDelay = .init(seconds: 60)
         bench.start("late", requestID: "late")

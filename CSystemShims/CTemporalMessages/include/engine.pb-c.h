@@ -1059,10 +1059,14 @@ struct  Raftoral__Engine__WorkflowUpdate
    * it came with a task that broke, beside others: it gets a task of its own
    */
   protobuf_c_boolean suspect;
+  /*
+   * of the tasks that it came with, and that failed or timed out
+   */
+  int32_t failed_task_count;
 };
 #define RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_update__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingWorkflowTask

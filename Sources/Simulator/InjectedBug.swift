@@ -27,6 +27,7 @@ public struct InjectedBug: Sendable {
         profile.snapshotEntryCount = random.drawLogarithmic(16...100)
         profile.keptEntryCount = random.draw(0...profile.snapshotEntryCount / 4)
         profile.workers = nil
+        profile.scenarios = []
         options.profile = profile
         inject(&options)
         return options
@@ -46,6 +47,14 @@ public struct InjectedBug: Sendable {
             $0.nodeBugs = bug
             $0.clientCount = 0
             $0.profile?.workers = WorkerProfile()
+        }
+    }
+
+    /// Shows in one kind of scenario, in a calm cluster.
+    private static func scenarioBug(_ name: String, _ bug: NodeInjectedBugs, _ kind: ScenarioKind) -> InjectedBug {
+        self.bug(name, seeds: 10, seconds: 6, [:]) {
+            $0.nodeBugs = bug
+            $0.playCalmly(kind)
         }
     }
 
@@ -106,12 +115,26 @@ public struct InjectedBug: Sendable {
             $0.nodeBugs = .keepsTasksOfDeadPolls
             $0.beCalmWithDyingPolls()
         },
+        scenarioBug("signals keep a run from ending", .neverProtectsTasks, .signals),
+        scenarioBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals),
+        scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
+        scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
+        scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
+        scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
+        scenarioBug("dead tasks stay in their queues", .keepsDeadTasks, .rate),
         // The disk.
         bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = .lyingDisk },
     ]
 }
 
 extension SimulationOptions {
+    /// Scenarios of one kind follow each other, and nothing else happens.
+    mutating func playCalmly(_ kind: ScenarioKind) {
+        playOnly([kind])
+        recoverySeconds = 12
+        profile = .calm
+    }
+
     /// Polls die while their tasks are being written to the log, and nothing else goes wrong: no task is lost on the way to a
     /// worker, and none has to time out. Whoever waits for a timeout waits for longer than the recovery takes.
     mutating func beCalmWithDyingPolls() {

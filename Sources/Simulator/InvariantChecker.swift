@@ -95,7 +95,7 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     /// started since.
     private var compared: [GroupID: LogIndex] = [:]
     /// When a leader last took the time from the time of day, because no node knew it any more.
-    private var guessedTimeAt: Nanoseconds = 0
+    private(set) var guessedTimeAt: Nanoseconds = 0
     private(set) var entryCount = 0
     private(set) var installedSnapshotCount = 0
     private(set) var leaderCount = 0

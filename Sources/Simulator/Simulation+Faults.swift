@@ -7,6 +7,7 @@ import RaftoralProtobuf
 extension Simulation {
     func inflict(_ fault: Fault) {
         world.trace(fault.choice, "fault")
+        disturb(for: fault.duration)
         let up = members.filter(\.isUp)
         var choice = SeededRandom(seed: fault.choice)
         guard let victim = choice.pick(up) else { return }

@@ -30,6 +30,9 @@ public struct SimulationStatistics: Sendable {
     public var executionsEnded = 0
     public var signals = 0
     public var workerLives = 0
+    public var scenarios = 0
+    /// Those of them to which the rules with a time applied throughout.
+    public var calmScenarios = 0
     public var entries = 0
     public var leaders = 0
     public var installedSnapshots = 0
@@ -69,6 +72,7 @@ final class Simulation {
     private(set) var members: [SimulatedMember] = []
     private(set) var clients: [SimulatedClient] = []
     private var workers: SimulatedWorkers?
+    private var scenarios: Scenarios?
     private(set) lazy var operators = OperatorMachine(self)
     var statistics = SimulationStatistics()
     /// Faults continue, or have ended.
@@ -77,9 +81,11 @@ final class Simulation {
     /// Who was moved to another address last.
     var lastMoved: SimulatedMember?
     /// Who is being removed from the cluster, and since when. One at a time.
-    var leaving: (member: SimulatedMember, since: Nanoseconds)?
-    var damage: Damage?
-    var diskCopy: DiskCopy?
+    var leaving: (member: SimulatedMember, since: Nanoseconds)? { didSet { disturb() } }
+    var damage: Damage? { didSet { disturb() } }
+    var diskCopy: DiskCopy? { didSet { disturb() } }
+    /// When the last fault or change of the cluster is over.
+    var disturbedUntil: Nanoseconds = 0
     /// Runs from `diskCopy`, beside the original.
     var copiedMachine: CopiedMachine?
     /// No other faults, for the sake of `diskCopy`.
@@ -96,6 +102,9 @@ final class Simulation {
         let drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
         var profile = options.profile ?? drawn
         profile.weights = options.weights ?? profile.weights
+        if let scenarios = options.onlyScenarios {
+            (profile.workers, profile.scenarios, profile.scenarioPauseMilliseconds) = (nil, scenarios, 500)
+        }
         self.profile = profile
         var faults = world.random("schedule")
         schedule = Fault.schedule(profile, seconds: options.faultSeconds, &faults)
@@ -109,7 +118,10 @@ final class Simulation {
         SimulatedWorkflow.register(in: &registry, effects)
         options.register?(&registry, effects)
         self.registry = registry
-        checker.onLeader = { [unowned self] in depose($0) }
+        checker.onLeader = { [unowned self] in
+            disturb()
+            depose($0)
+        }
         effects.trueTime = { [unowned world] in world.now }
         effects.onWaited = { [unowned checker] in checker.waited($0, since: $1, askedMilliseconds: $2) }
     }
@@ -122,6 +134,8 @@ final class Simulation {
         for client in clients { client.begin() }
         workers = SimulatedWorkers(self)
         workers?.begin()
+        scenarios = Scenarios(self)
+        scenarios?.begin()
         inflictFaults()
         recover()
         endTogether()
@@ -136,7 +150,7 @@ final class Simulation {
             seed: options.seed, violation: checker.violation, traceHash: world.traceHash, stepCount: world.stepCount,
             virtualTime: world.now, statistics: statistics, schedule: schedule,
             tails: members.map { ($0.host, $0.log.tail) } + clients.map { ($0.host, $0.log.tail) }
-                + (workers?.tails ?? []))
+                + (workers?.tails ?? []) + (scenarios?.tails ?? []))
         dismantle()
         return outcome
     }
@@ -198,15 +212,25 @@ final class Simulation {
         endFaults()
         for client in clients { client.stopAsking() }
         workers?.stopAsking()
+        scenarios?.stopAsking()
+        awaitRecovery()
+        guard let scenarios, profile.lossPerMille == 0, checker.violation == nil else { return }
+        disturbedUntil = min(disturbedUntil, world.now)
+        scenarios.beginLast()
+        awaitRecovery()
+    }
+
+    private func awaitRecovery() {
         let hasRecovered = pass(.seconds(options.recoverySeconds)) {
             switchOffRemoved()
             replaceDamaged()
             return clients.allSatisfy(\.isIdle) && workers?.isIdle != false && diskCopy == nil && isDamageDealtWith
-                && hasOneLeaderPerGroup
+                && scenarios?.isIdle != false && hasOneLeaderPerGroup
                 && allAppliedTheSame
                 && (!options.isChurning || hasSettled)
         }
-        if !hasRecovered, checker.violation == nil { checker.fail("liveness", whatIsMissing) }
+        guard !hasRecovered, checker.violation == nil else { return }
+        checker.fail((hasOneLeaderPerGroup ? scenarios?.goal?.rule : nil) ?? "liveness", whatIsMissing)
     }
 
     var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
@@ -237,7 +261,8 @@ final class Simulation {
             }
             return "\(member.host) is node \(node.id) [\(groups.joined(separator: "; "))]"
         }
-        let waiting = clients.compactMap(\.waitingFor) + [workers?.waitingFor].compactMap { $0 }
+        let waiting =
+            clients.compactMap(\.waitingFor) + [workers?.waitingFor, scenarios?.goal?.detail].compactMap { $0 }
         return "no recovery within \(options.recoverySeconds) s: " + (nodes + waiting).joined(separator: ", ")
     }
 
@@ -297,6 +322,7 @@ final class Simulation {
         copiedMachine?.end()
         for client in clients { client.end() }
         workers?.end()
+        scenarios?.end()
     }
 
     // MARK: - Members
@@ -350,8 +376,9 @@ final class Simulation {
         limits.workflow.payloadByteCountMax = 16 << 10
         limits.workflow.variableValueByteCountMax = 16 << 10
         limits.workflow.historyByteCountPerRunMax = 64 << 10
-        limits.workflow.endedByteCountMax = 4 << 20
-        limits.workflow.stateByteCountMax = 8 << 20
+        let isFilled = profile.scenarios.contains(.fullCluster)
+        limits.workflow.stateByteCountMax = isFilled ? FullClusterScenario.stateByteCountMax : 8 << 20
+        limits.workflow.endedByteCountMax = min(4 << 20, limits.workflow.stateByteCountMax / 4 * 3)
         return limits
     }
 
@@ -363,6 +390,7 @@ final class Simulation {
 
     func joined(_ member: SimulatedMember, as id: NodeID, before: NodeID?) {
         statistics.lives += 1
+        disturb()
         checkCopyStarted(member, as: id)
         startedUnharmed(member)
         if id != damage?.id { startedRepaired(member) }

@@ -33,6 +33,8 @@ public struct SimulationOptions: Sendable {
     public var weights: [Fault.Kind: Int]?
     /// The members change all the time, and all who are to stay have to be voters or learners of every group at the end.
     public var isChurning = false
+    /// See `playOnly`.
+    private(set) var onlyScenarios: [ScenarioKind]?
     /// Nil: as the seed draws it.
     public var profile: FaultProfile?
     @_spi(Injected) public var bugs: SimulatedBugs = []
@@ -40,6 +42,12 @@ public struct SimulationOptions: Sendable {
     @_spi(Injected) public var coreBugs: InjectedBugs = []
 
     public init(seed: UInt64) { self.seed = seed }
+
+    /// These scenarios follow each other closely, and there is no other client.
+    public mutating func playOnly(_ scenarios: [ScenarioKind]) {
+        clientCount = 0
+        onlyScenarios = scenarios
+    }
 }
 
 /// Mistakes of the machines below the nodes.
@@ -78,6 +86,10 @@ public struct FaultProfile: Sendable {
     public var compareSeconds: UInt64 = 15
     /// Nil: there are no SDK workers.
     public var workers: WorkerProfile?
+    /// What one further client of Temporal's API plays, each as likely as the others.
+    public var scenarios: [ScenarioKind] = []
+    /// Between two of them, on average.
+    public var scenarioPauseMilliseconds: UInt64 = 10_000
 
     public init() {}
 
@@ -109,6 +121,7 @@ public struct FaultProfile: Sendable {
         weights[.copyDisk] = further.chance(perMille: 800) ? 0 : 1
         weights[.olderDisk] = further.chance(perMille: 800) ? 0 : 1
         workers = WorkerProfile(drawnFrom: &further, thinkMilliseconds: thinkMilliseconds)
+        scenarios = ScenarioKind.ordinary
     }
 }
 

@@ -6,7 +6,8 @@ extension SimulationOutcome {
         return "seed \(seed) \(verdict) trace \(String(traceHash, radix: 16)) steps \(stepCount) "
             + "virtual \(virtualTime / 1_000_000) ms workflows \(s.workflowsEnded)/\(s.workflowsStarted) variables "
             + "\(s.variableOperations) (\(s.unknownOutcomes) unknown) sdk "
-            + "\(s.executionsEnded)/\(s.executionsStarted) signals \(s.signals) workers \(s.workerLives) entries \(s.entries) leaders \(s.leaders) "
+            + "\(s.executionsEnded)/\(s.executionsStarted) signals \(s.signals) workers \(s.workerLives) "
+            + "scenarios \(s.scenarios) (\(s.calmScenarios) calm) entries \(s.entries) leaders \(s.leaders) "
             + "snapshots \(s.installedSnapshots) faults \(s.faults) lives \(s.lives) "
             + "flipped \(s.flippedBytes) replaced \(s.replacedMachines) repaired \(s.repairedMachines) copies \(s.refusedCopies)"
             + (s.undecidedHistories > 0 ? " undecided" : "")

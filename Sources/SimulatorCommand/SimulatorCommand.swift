@@ -42,6 +42,12 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Run only Temporal workflows.")
     var onlyWorkers = false
 
+    @Flag(help: "Run only the scenarios that check the liveness of Temporal workflows, without pauses.")
+    var onlyScenarios = false
+
+    @Flag(help: "Give the cluster little memory, and fill it again and again.")
+    var full = false
+
     @Option(help: "Processes that run seeds at the same time. (default: one for each core)")
     var jobs: Int?
 
@@ -114,7 +120,10 @@ struct SimulatorCommand: ParsableCommand {
         if calm {
             options.profile = .calm
             options.profile?.workers = WorkerProfile()
+            options.profile?.scenarios = ScenarioKind.ordinary
         }
+        if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }
+        if full { options.playOnly([.fullCluster]) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }
         if events { options.traceSink = { say($0) } }
@@ -153,6 +162,8 @@ struct SimulatorCommand: ParsableCommand {
         if churn { flags.append("--churn") }
         if !workers { flags.append("--no-workers") }
         if onlyWorkers { flags.append("--only-workers") }
+        if onlyScenarios { flags.append("--only-scenarios") }
+        if full { flags.append("--full") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }
         if minimise { flags.append("--minimise") }

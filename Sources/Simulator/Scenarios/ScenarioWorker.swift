@@ -1,0 +1,98 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralNode
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// The worker of a scenario. It polls a normal queue, so only a task that comes with the answer to a completion lacks earlier events.
+final class ScenarioWorker {
+    typealias WorkflowTask = Temporal.PollWorkflowTaskQueueResponse
+    private typealias Path = TemporalWorkflowServicePath
+
+    private let client: ScenarioClient
+    private let queue: String
+    private let polls: NodeConnection
+    private let answers: NodeConnection
+    private var onTask: (WorkflowTask) -> Void = { _ in }
+
+    /// - Parameter connection: for all its calls. Nil: it polls at one node and answers at another one.
+    init(_ client: ScenarioClient, queue: String? = nil, connection: NodeConnection? = nil) {
+        self.client = client
+        self.queue = queue ?? client.name
+        polls = connection ?? client.connect()
+        answers = connection ?? client.connect()
+    }
+
+    func begin(_ onTask: @escaping (WorkflowTask) -> Void) {
+        self.onTask = onTask
+        poll()
+    }
+
+    private func poll() {
+        let request = Temporal.PollWorkflowTaskQueueRequest(
+            namespace: "default", taskQueue: .init(name: queue, kind: .normal), identity: queue)
+        client.call(Path.pollWorkflowTaskQueue, request, WorkflowTask.self, over: polls, waitSeconds: 5) {
+            [unowned self] result in
+            poll()
+            take(try? result.get())
+        }
+    }
+
+    private func take(_ task: WorkflowTask?) {
+        guard let task, !task.taskToken.isEmpty else { return }
+        let dropPerMille = client.simulation.isRough ? client.simulation.profile.workers?.dropPerMille ?? 0 : 0
+        if client.random.chance(perMille: dropPerMille / 2) { client.disturb() } else { onTask(task) }
+    }
+
+    /// - Parameter mayBeRefused: its commands are invalid on purpose.
+    func complete(
+        _ request: Temporal.RespondWorkflowTaskCompletedRequest, mayBeRefused: Bool = false,
+        completion: @escaping () -> Void = {}
+    ) {
+        let expects = { (status: GRPCStatus) in
+            status.code == .notFound
+                || status.code == .invalidArgument && (mayBeRefused || status.message == "UnhandledCommand")
+        }
+        client.call(
+            Path.respondWorkflowTaskCompleted, request, Temporal.RespondWorkflowTaskCompletedResponse.self,
+            over: answers, expects: expects
+        ) { [unowned self] result in
+            completion()
+            take((try? result.get())?.workflowTask)
+        }
+    }
+
+    func fail(_ task: WorkflowTask) {
+        let request = Temporal.RespondWorkflowTaskFailedRequest(
+            taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, namespace: "default")
+        client.call(
+            Path.respondWorkflowTaskFailed, request, Temporal.RespondWorkflowTaskFailedResponse.self, over: answers,
+            expects: { $0.code == .notFound }, completion: { _ in })
+    }
+
+    /// For a query that is a task of its own.
+    func answer(_ task: WorkflowTask, _ result: [UInt8]) {
+        let request = Temporal.RespondQueryTaskCompletedRequest(
+            taskToken: task.taskToken, completedType: .answered, queryResult: result, namespace: "default")
+        client.call(
+            Path.respondQueryTaskCompleted, request, Temporal.RespondQueryTaskCompletedResponse.self, over: answers,
+            expects: { $0.code == .notFound }, completion: { _ in })
+    }
+}
+
+extension Temporal.PollWorkflowTaskQueueResponse {
+    /// Without the events after the first page, which no scenario reaches.
+    var events: [Temporal.HistoryEvent] { Temporal.events(of: history) }
+
+    func completion(_ commands: [Temporal.Command.Attributes] = []) -> Temporal.RespondWorkflowTaskCompletedRequest {
+        Temporal.RespondWorkflowTaskCompletedRequest(
+            taskToken: taskToken, commands: commands.map { Temporal.Command(attributes: $0) }, namespace: "default")
+    }
+}
+
+extension Temporal.HistoryEvent {
+    /// Nil: it is no signal.
+    var signalName: String? {
+        if case .workflowExecutionSignaledEventAttributes(let signal) = attributes { signal.signalName } else { nil }
+    }
+}

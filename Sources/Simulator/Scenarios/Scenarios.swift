@@ -1,0 +1,122 @@
+@_spi(Simulation) import RaftoralNode
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorageTesting
+
+/// A short program of Temporal's API with workflows, task queues and workers of its own. Each one would stall if a rule of liveness
+/// were broken.
+public enum ScenarioKind: Sendable {
+    /// Queries to a run that always has a workflow task.
+    case queries
+    /// A run continues as new and ends under steady signals.
+    case signals
+    /// One of three updates breaks its workflow task.
+    case updates
+    /// Tasks end while they are handed to a poll, and a worker shuts down.
+    case polls
+    /// A worker neglects its sticky queue.
+    case stickyQueue
+    /// A queue with a rate has tasks of an ended run.
+    case rate
+    /// Starts fill the cluster. The nodes get too little memory for any other client.
+    case fullCluster
+
+    /// Those that can share a cluster with other clients.
+    public static let ordinary: [ScenarioKind] = [.queries, .signals, .updates, .polls, .stickyQueue, .rate]
+
+    fileprivate func make(_ client: ScenarioClient) -> any Scenario {
+        switch self {
+        case .queries: QueryScenario(client)
+        case .signals: SignalScenario(client)
+        case .updates: UpdateScenario(client)
+        case .polls: PollScenario(client)
+        case .stickyQueue: StickyScenario(client)
+        case .rate: RateScenario(client)
+        case .fullCluster: FullClusterScenario(client)
+        }
+    }
+}
+
+protocol Scenario: AnyObject {
+    var client: ScenarioClient { get }
+
+    /// The scenario ends by `client.finish()`.
+    func begin()
+}
+
+/// The machine that plays scenarios, one after the other.
+final class Scenarios {
+    private let host = "x2"
+    private let log: EventLog
+    private unowned let simulation: Simulation
+    private let loop: SimulatedLoop
+    private let environment: Environment
+    private var random: SeededRandom
+    /// Ended ones stay, because their timers and calls may still complete.
+    private var played: [any Scenario] = []
+    private var isAsking = true
+    private var isLastDue = false
+
+    /// Nil: there are none.
+    init?(_ simulation: Simulation) {
+        guard simulation.options.usesWorkers, !simulation.profile.scenarios.isEmpty else { return nil }
+        self.simulation = simulation
+        log = EventLog(world: simulation.world)
+        random = simulation.world.random("scenarios")
+        loop = SimulatedLoop(world: simulation.world, host: host)
+        loop.promptTurnsPerMille = simulation.profile.promptTurnsPerMille
+        environment = loop.environment(
+            network: simulation.network.interface(of: loop), disk: MachineDisk(.init(), liesAboutSync: false),
+            randomSeed: random.next())
+    }
+
+    func begin() { loop.deliver { [unowned self] in playLater() } }
+
+    /// Begins nothing more; what is under way is brought to its end.
+    func stopAsking() { isAsking = false }
+
+    /// Plays one more after the recovery, because most seeds have no other calm period.
+    func beginLast() {
+        isLastDue = true
+        simulation.world.schedule(after: Simulation.settlingTime) { [unowned self] in
+            loop.deliver { [unowned self] in
+                isLastDue = false
+                play()
+            }
+        }
+    }
+
+    var isIdle: Bool { !isAsking && !isLastDue && goal == nil }
+
+    /// What the scenario that is under way waits for.
+    var goal: ScenarioClient.Goal? { played.last?.client.goal }
+
+    var tails: [(host: String, lines: [String])] { [(host, log.tail)] }
+
+    func end() { loop.crash(endWork: { _ in }) { played.last?.client.close() } }
+
+    private func playLater() {
+        let pause = random.draw(1...2 * simulation.profile.scenarioPauseMilliseconds)
+        _ = environment.clock.schedule(after: .milliseconds(pause)) { [unowned self] in
+            guard isAsking else { return }
+            if hasCurrentRules { play() } else { playLater() }
+        }
+    }
+
+    /// A new cluster has the rules of earlier releases until its leader has raised the protocol level.
+    private var hasCurrentRules: Bool {
+        simulation.members.contains {
+            $0.node?.observedExecutions(of: .firstWorkflows)?.rules.level ?? 0 >= Version.rulesLevel
+        }
+    }
+
+    private func play() {
+        guard let kind = random.pick(simulation.profile.scenarios) else { return }
+        let client = ScenarioClient(
+            name: "\(kind)-\(played.count + 1)", simulation, environment, log, random: SeededRandom(seed: random.next())
+        ) { [unowned self] in playLater() }
+        let scenario = kind.make(client)
+        played.append(scenario)
+        scenario.begin()
+    }
+}

@@ -4,8 +4,8 @@ import RaftoralTemporalMessages
 // Queries to busy runs. A worker may get its next task from any node, and answer to any node, so the log tells all nodes of such a
 // query and of its result. The state keeps neither.
 extension Execution {
+    /// Also when the run has just become idle: its next task may come before a worker is free for the query.
     func announce(_ query: ExecutionCommand.AnnounceQuery, _ change: inout Change) -> ExecutionResult {
-        guard state.workflowTask != nil else { return .done }
         state.queriedIndex = change.index
         change.effects.append(.queryAnnounced(id.index, queryID: query.queryID, query: query.query, at: change.index))
         return .done

@@ -62,6 +62,7 @@ extension TaskDispatcher {
     ) {
         offered[requestID] = .waiting(poller)
         poller.isOffered = false
+        poller.isReclaiming = if case .reclaimTask = command { true } else { false }
         node.propose(command, to: group) { [weak self] result in
             guard let self, offered.removeValue(forKey: requestID) != nil else { return }
             switch result {
@@ -120,7 +121,7 @@ extension TaskDispatcher {
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
                 identity: poller.identity, requestID: requestID(for: poller))
             offered[offer.requestID] = .waiting(poller)
-            poller.isOffered = true
+            (poller.isOffered, poller.isReclaiming) = (true, false)
             return offer
         }
     }
@@ -183,6 +184,7 @@ extension TaskDispatcher {
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
             var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
+            if poller.isReclaiming { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
             answer = task?.encoded()

@@ -41,6 +41,8 @@ final class Poller {
     var isOverdue = false
     /// It is to get a task that has not waited in the queue.
     var isOffered = false
+    /// It is to get a task again. That task lacks the events since its first hand-out, so no query may travel with it.
+    var isReclaiming = false
 
     init(call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool) {
         self.call = call

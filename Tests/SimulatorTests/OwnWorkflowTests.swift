@@ -31,13 +31,15 @@ final class OwnWorkflowTests: XCTestCase {
         var lines: [String] = []
         let failed = simulate(seeds: 1...3, report: { lines.append($0) }) { options in
             let counter = Counter()
-            options.faultSeconds = 40
-            options.weights = [.kill: 3, .isolate: 1]
+            // Steps run nearly all the time, and each fault interrupts them on every node.
+            options.faultSeconds = 10
+            options.profile = .calm
+            options.weights = [.allLosePower: 1]
             options.register = { workflows, _ in
                 workflows.register("count") { (context, input: Int) in
                     try await context.step("count") {
                         counter.calls += 1
-                        try await context.pause(for: .milliseconds(300))
+                        try await context.pause(for: .seconds(1))
                         return input
                     }
                 }

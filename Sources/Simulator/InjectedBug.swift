@@ -78,7 +78,7 @@ public struct InjectedBug: Sendable {
             $0.coreBugs = .keepsProgressOnLeadership
             $0.nodeCount = 5
         },
-        bug("core forgets its vote on restart", from: 40, seeds: 200, elections) {
+        bug("core forgets its vote on restart", from: 45, seeds: 200, elections) {
             $0.coreBugs = .forgetsVoteOnRestart
         },
         bug("core answers reads without a quorum", from: 8, partitions) { $0.coreBugs = .readsWithoutQuorum },
@@ -101,7 +101,7 @@ public struct InjectedBug: Sendable {
             $0.nodeBugs = .ignoresEpochs
         },
         bug("repeated proposals are applied twice", partitions) { $0.nodeBugs = .appliesRepetitions },
-        bug("request ids are forgotten too early", from: 8, [.kill: 5, .slowLink: 4, .pause: 3]) {
+        bug("request ids are forgotten too early", from: 24, [.kill: 5, .slowLink: 4, .pause: 3]) {
             $0.nodeBugs = .forgetsRequests
         },
         bug("a group's time is the time of day", [.clockJump: 8, .kill: 1]) { $0.nodeBugs = .followsWallClock },

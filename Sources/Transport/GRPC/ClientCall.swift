@@ -226,12 +226,8 @@ public class ClientCall: HTTP2Stream {
                         ? "the answer's grpc-encoding is not supported"
                         : "a message is flagged as compressed, but grpc-encoding is not set"))
         case .unknownFlag(let flag): fail(GRPCStatus(.internalError, "a message begins with the unknown flag \(flag)"))
-        case .tooLarge(let byteCount):
-            fail(
-                GRPCStatus(
-                    .resourceExhausted,
-                    "a message of \(byteCount) bytes, more than \(context.limits.messageByteCountMax)"))
-        case .notGzip, .inflatesTooLarge, .noMemory: fail(failure.status(context.limits))
+        case .tooLarge, .notGzip, .inflatesTooLarge, .noMemory:
+            fail(failure.status(byteCountMax: reader.messageByteCountMax))
         }
     }
 

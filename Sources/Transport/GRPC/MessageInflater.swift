@@ -125,7 +125,7 @@ final class MessageInflater {
     private func advance(_ call: HTTP2Stream) -> Outcome {
         while leftByteCount > 0 {
             let (code, isAllRead) = call.reader.withCompressedMessage { step($0) }
-            if output.count > context.limits.messageByteCountMax {
+            if output.count > call.reader.messageByteCountMax {
                 context.counters.inflationBombCount += 1
                 return end(.failed(.inflatesTooLarge))
             }

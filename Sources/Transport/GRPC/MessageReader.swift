@@ -32,7 +32,7 @@ struct MessageReader {
     static let prefixByteCount = 5
     static let compressedFlag: UInt8 = 1
 
-    private let messageByteCountMax: Int
+    var messageByteCountMax: Int
     /// The other side has announced gzip.
     var acceptsGzip = false
     private var buffer: [UInt8] = []
@@ -176,14 +176,19 @@ struct MessageReader {
 }
 
 extension MessageReader.Failure {
-    /// Of a message that was to be inflated, on either side.
-    func status(_ limits: WireLimits) -> GRPCStatus {
+    /// Of a message that is too large or was to be inflated, on either side.
+    ///
+    /// Temporal's SDKs repeat a call that fails with RESOURCE_EXHAUSTED, unless the text begins as that of Go's gRPC.
+    func status(byteCountMax: Int) -> GRPCStatus {
         switch self {
+        case .tooLarge(let byteCount):
+            GRPCStatus(
+                .resourceExhausted, "grpc: received message larger than max (\(byteCount) vs. \(byteCountMax))")
         case .inflatesTooLarge:
             GRPCStatus(
-                .resourceExhausted, "a compressed message inflates to more than \(limits.messageByteCountMax) bytes")
+                .resourceExhausted, "grpc: received message after decompression larger than max \(byteCountMax)")
         case .noMemory: GRPCStatus(.resourceExhausted, "no memory to inflate a message")
-        case .notGzip, .compressed, .unknownFlag, .tooLarge:
+        case .notGzip, .compressed, .unknownFlag:
             GRPCStatus(.internalError, "a compressed message is not one whole gzip member")
         }
     }

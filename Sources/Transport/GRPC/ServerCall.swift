@@ -184,10 +184,8 @@ public class ServerCall: HTTP2Stream {
             GRPCStatus(.internalError, "a message is flagged as compressed, but grpc-encoding is not set")
         case .unknownFlag(let flag):
             GRPCStatus(.internalError, "a message begins with the unknown flag \(flag)")
-        case .tooLarge(let byteCount):
-            GRPCStatus(
-                .resourceExhausted, "a message of \(byteCount) bytes, more than \(context.limits.messageByteCountMax)")
-        case .notGzip, .inflatesTooLarge, .noMemory: failure.status(context.limits)
+        case .tooLarge, .notGzip, .inflatesTooLarge, .noMemory:
+            failure.status(byteCountMax: reader.messageByteCountMax)
         }
     }
 

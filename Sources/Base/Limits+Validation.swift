@@ -75,6 +75,9 @@ extension Limits {
         try check(
             wire.streamOutputByteCountMax >= wire.messageByteCountMax + wire.streamOutputHighWatermarkByteCount,
             "wire.streamOutputByteCountMax ≥ wire.messageByteCountMax + wire.streamOutputHighWatermarkByteCount")
+        try check(
+            wire.reservedCallByteCount >= wire.headerListByteCountMax + WireLimits.callOverheadByteCount,
+            "wire.reservedCallByteCount ≥ wire.headerListByteCountMax + 2 KiB")
         try check(wire.inflatedByteCountPerTurnMax > 0, "wire.inflatedByteCountPerTurnMax > 0")
         try check(
             wire.reconnectBackoffMillisecondsMin > 0

@@ -13,6 +13,16 @@ public struct Limits: Sendable {
     public var telemetry = TelemetryLimits()
 
     public init() {}
+
+    /// One command or answer of Temporal's API. Either can hold the largest request, and what a node adds to it.
+    package var largeMessageByteCountMax: Int { 2 * wire.messageByteCountMax }
+
+    /// Of calls between nodes, whose messages carry such a command or answer.
+    package var peerWire: WireLimits {
+        var limits = wire
+        limits.messageByteCountMax = largeMessageByteCountMax + (64 << 10)
+        return limits
+    }
 }
 
 /// Raft timing and flow. Ticks are `tickMilliseconds` long.
@@ -67,7 +77,15 @@ public struct WireLimits: Sendable {
     /// A header block that continues beyond this ends its connection. Up to here, and above `headerListByteCountMax`, it is
     /// a call that fails.
     public var headerBlockByteCountMax = 64 << 10
-    public var concurrentStreamCountMax: UInt32 = 1024
+    /// Announced to clients. They queue further calls without a word, so `openCallByteCountMax` should refuse them earlier.
+    public var concurrentStreamCountMax: UInt32 = 262_144
+    /// Memory for the open calls of one server: each counts with its headers, its request and `callOverheadByteCount`. A
+    /// connection may take as much as all of them leave free, and always `reservedCallByteCount`. Further calls fail.
+    public var openCallByteCountMax = 512 << 20
+    public var reservedCallByteCount = 256 << 10
+    public static let callOverheadByteCount = 2 << 10
+    /// After so many refused calls a connection reads no more until their answers are written.
+    public var unsentRefusalCountMax = 1024
     /// With as many, a new one takes the place of one without calls. Never more than the process has descriptors for.
     public var connectionCountMax = 16_384
     /// Connections looked at to find one without calls.
@@ -156,7 +174,8 @@ public struct NodeLimits: Sendable {
     /// Commands of this node that are proposed and not yet applied.
     public var pendingProposalCountMax = 65_536
     public var pendingProposalByteCountMax = 128 << 20
-    /// One command. What is larger might fit into a call, but not into the message that takes it to the other nodes.
+    /// One command of Raftoral's own API, and any command below `Version.rulesLevel`: older nodes take no message above
+    /// `wire.messageByteCountMax`. See also `Limits.largeMessageByteCountMax`.
     public var commandByteCountMax = 3 << 20
     /// The history that a reset reads from disk goes into the log in pieces of this size.
     public var resetPieceByteCount = 1 << 20
@@ -195,6 +214,12 @@ public struct NodeLimits: Sendable {
     /// A proposal that nothing was heard of for this long is proposed again.
     public var proposalRetryMilliseconds: UInt64 = 3_000
     public var readRetryMilliseconds: UInt64 = 500
+    /// A node is not ready once it has been unable to catch up with a leader, or to end a write, for this long.
+    public var stalledMilliseconds: UInt64 = 5_000
+    /// Between the reads by which a ready node checks that it keeps up.
+    public var readinessProbeMilliseconds: UInt64 = 1_000
+    /// A node that has not been ready for this long sends its clients away.
+    public var unreadyGraceMilliseconds: UInt64 = 5_000
     /// Calls that wait for the end of a run.
     public var pendingResultCountMax = 65_536
     /// Polls of workers that wait on this node for tasks.

@@ -18,6 +18,14 @@ public final class GRPCServer {
     /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
     public var authorize: ((Caller) -> GRPCStatus?)?
 
+    /// While it is set, the server sends its clients away, and their calls fail with it (`RoutePolicy.Dismissal`).
+    package var dismissal: GRPCStatus? {
+        didSet {
+            guard let dismissal, oldValue == nil else { return }
+            for connection in connections { connection.dismiss(dismissal) }
+        }
+    }
+
     public internal(set) var openCallCount = 0
     public var connectionCount: Int { connections.count }
 
@@ -36,6 +44,15 @@ public final class GRPCServer {
     public func streaming(_ path: String, _ handler: @escaping (ServerStream) -> Void) {
         routes.insert(Route(path: path, kind: .streaming(handler)))
     }
+
+    /// Gives each path that is served so far its policy.
+    package func setPolicies(_ policy: (_ path: String) -> RoutePolicy) {
+        for route in routes.all { route.policy = policy(route.path) }
+    }
+
+    /// Sends a PING now, instead of after the keepalive interval, and closes the connections that do not answer soon
+    /// (`RoutePolicy.isCallerProbed`).
+    package func probeCallers() { for connection in connections { connection.probeCaller() } }
 
     /// Takes over a connection that a listener accepted. When there are too many, one without calls makes room for it.
     /// Closed at once when there is none, or while draining.

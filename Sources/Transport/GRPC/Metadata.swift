@@ -98,6 +98,8 @@ struct CapturedMetadata {
     /// For each field two lengths of four bytes, the name, the value.
     private var bytes: [UInt8] = []
 
+    var byteCount: Int { bytes.count }
+
     mutating func append(name: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {
         withUnsafeBytes(of: (UInt32(name.count), UInt32(value.count))) { bytes.append(contentsOf: $0) }
         bytes.append(contentsOf: name)

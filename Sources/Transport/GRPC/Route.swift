@@ -1,6 +1,32 @@
 import Glibc
 import RaftoralBase
 
+/// How the calls of one path differ from those of others.
+package struct RoutePolicy {
+    /// What becomes of a call while its server sends clients away.
+    package enum Dismissal {
+        /// It is served, and its connection stays: a call of a node, an operator or a load balancer.
+        case stays
+        /// It is served, and its connection gets a GOAWAY.
+        case leaves
+        /// It fails, and its connection gets a GOAWAY.
+        case fails
+    }
+
+    /// Nil: `WireLimits.messageByteCountMax`.
+    package var requestByteCountMax: Int?
+    package var answerByteCountMax: Int?
+    package var dismissal = Dismissal.stays
+    /// `GRPCServer.probeCallers` checks the connections that have carried such a call.
+    package var isCallerProbed = false
+
+    package init(requestByteCountMax: Int? = nil, answerByteCountMax: Int? = nil, dismissal: Dismissal = .stays) {
+        self.requestByteCountMax = requestByteCountMax
+        self.answerByteCountMax = answerByteCountMax
+        self.dismissal = dismissal
+    }
+}
+
 /// What answers the calls of one path.
 final class Route {
     enum Kind {
@@ -11,6 +37,7 @@ final class Route {
     let path: String
     let kind: Kind
     let metrics = RouteMetrics()
+    var policy = RoutePolicy()
     fileprivate let bytes: [UInt8]
 
     /// How long a stream lives says nothing of how fast it is.

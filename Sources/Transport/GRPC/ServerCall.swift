@@ -49,6 +49,13 @@ public class ServerCall: HTTP2Stream {
         }
         super.init(context: connection.context)
         reader.acceptsGzip = requestEncoding == .gzip
+        if let byteCountMax = route.policy.requestByteCountMax { reader.messageByteCountMax = byteCountMax }
+    }
+
+    /// Why this call should not begin a long wait; nil when it may. Waits leave a part of the connection's memory for
+    /// calls to those that would end them.
+    package final var obstacleToWaiting: GRPCStatus? {
+        withConnection { $0.hasRoomForWaiting ? nil : $0.tooManyCalls } ?? nil
     }
 
     // MARK: Answering
@@ -116,10 +123,9 @@ public class ServerCall: HTTP2Stream {
     /// Whether `byteCount` more may be sent. If not, the call has failed.
     final func admit(messageByteCount byteCount: Int) -> Bool {
         let limits = context.limits
-        if byteCount > limits.messageByteCountMax {
-            conclude(
-                GRPCStatus(
-                    .resourceExhausted, "the answer has \(byteCount) bytes, more than \(limits.messageByteCountMax)"))
+        let byteCountMax = route.policy.answerByteCountMax ?? limits.messageByteCountMax
+        if byteCount > byteCountMax {
+            conclude(GRPCStatus(.resourceExhausted, "the answer has \(byteCount) bytes, more than \(byteCountMax)"))
             return false
         }
         if outbox.byteCount + byteCount > limits.streamOutputByteCountMax || !hasCapacityForOutput(byteCount) {
@@ -194,7 +200,7 @@ public class ServerCall: HTTP2Stream {
     }
 
     /// The handler is notified, once, and only when it still had something to say.
-    private final func cancel(_ status: GRPCStatus) {
+    final func cancel(_ status: GRPCStatus) {
         guard answer != .ended else { return }
         isCancelled = true
         let notify = onCancel

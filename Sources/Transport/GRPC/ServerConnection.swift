@@ -11,6 +11,9 @@ final class ServerConnection: HTTP2Connection {
     private let headers: UnsafeMutablePointer<RequestHeaders>
     private let headerListByteCountMax: Int
     private var drain = Drain.none
+    /// It has carried a call of a client, as opposed to one of a node or an operator.
+    private var isOfClient = false
+    private var isCallerProbed = false
     /// The place in the server's table; the server's alone to write.
     var index = 0
     /// What the caller had taken at the last look for stalled output, if something was waiting.
@@ -55,6 +58,10 @@ final class ServerConnection: HTTP2Connection {
                 GRPCStatus(
                     .resourceExhausted, "more than \(headerListByteCountMax) bytes of headers"))
         }
+        guard hasRoomForCall(byteCount: newCallByteCount) else {
+            context.counters.excessCallCount += 1
+            return fail(streamID, isEnd, tooManyCalls)
+        }
         switch headers.pointee.method {
         case .post: break
         case .get where !headers.pointee.isGRPC: return refuse(streamID, isEnd, .notFound)
@@ -71,8 +78,19 @@ final class ServerConnection: HTTP2Connection {
         if let authorize = server.authorize, let refusal = authorize(caller(of: route)) {
             return refuse(streamID, isEnd, refusal)
         }
+        if route.policy.dismissal != .stays {
+            isOfClient = true
+            if let status = server.dismissal {
+                sendAway()
+                if route.policy.dismissal == .fails { return fail(streamID, isEnd, status) }
+            }
+        }
+        if route.policy.isCallerProbed { isCallerProbed = true }
         open(route, streamID, isEnd)
     }
+
+    /// Of the call whose headers have just come, without its request.
+    private var newCallByteCount: Int { WireLimits.callOverheadByteCount + headers.pointee.metadata.byteCount }
 
     private func caller(of route: Route) -> Caller {
         Caller(
@@ -92,6 +110,7 @@ final class ServerConnection: HTTP2Connection {
         _ call: Call, _ streamID: Int32, _ isEnd: Bool, _ handler: (Call) -> Void
     ) {
         add(call, id: streamID)
+        charge(newCallByteCount, to: call)
         server.openCallCount += 1
         if let deadline = call.deadline { context.timers.set(call, at: deadline) }
         handler(call)
@@ -100,6 +119,11 @@ final class ServerConnection: HTTP2Connection {
 
     private func refuse(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
         context.counters.refusedRequestCount += 1
+        fail(streamID, isEnd, status)
+    }
+
+    private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
+        unsentRefusalCount += 1
         GRPCHeaders.submitTrailersOnly(
             status, Metadata(), Metadata(), to: self, streamID, isPeerDone: isEnd)
     }
@@ -108,6 +132,7 @@ final class ServerConnection: HTTP2Connection {
         context.counters.refusedRequestCount += 1
         let stream = PlainAnswer(context: context)
         add(stream, id: streamID)
+        charge(WireLimits.callOverheadByteCount, to: stream)
         server.openCallCount += 1
         stream.isPeerDone = isEnd
         stream.submit(answer)
@@ -135,6 +160,19 @@ final class ServerConnection: HTTP2Connection {
         waitForPong()
     }
 
+    /// Makes a client connect again. The GOAWAY goes first, so that it repeats its failed calls on the new connection.
+    func dismiss(_ status: GRPCStatus) {
+        guard isOfClient else { return }
+        sendAway()
+        for case let call as ServerCall in streams where call.route.policy.dismissal == .fails { call.cancel(status) }
+    }
+
+    private func sendAway() {
+        guard drain == .none else { return }
+        context.counters.dismissedConnectionCount += 1
+        startDrain()
+    }
+
     // MARK: Signs of life
 
     private static let probePayload: UInt64 = 3
@@ -145,6 +183,12 @@ final class ServerConnection: HTTP2Connection {
     func probe(_ answered: @escaping () -> Void) {
         probes.append(answered)
         sendPing(Self.probePayload)
+    }
+
+    func probeCaller() {
+        guard isCallerProbed, !streams.isEmpty, keepalive.wait == .quiet else { return }
+        sendPing(Self.keepalivePayload)
+        waitForPong(within: .milliseconds(context.limits.idleProbeTimeoutMilliseconds))
     }
 
     /// Closes an idle connection at once, with a GOAWAY: what the client has just sent it can send again elsewhere.

@@ -25,6 +25,10 @@ struct WireCounters {
     var unreadOutputCount: UInt64 = 0
     /// Requests that no handler saw: unknown path, no gRPC, malformed.
     var refusedRequestCount: UInt64 = 0
+    /// Calls refused because the open ones hold too much memory.
+    var excessCallCount: UInt64 = 0
+    /// Connections of clients that got a GOAWAY because the server could not serve them.
+    var dismissedConnectionCount: UInt64 = 0
     /// Messages given up because they inflate beyond the limit of messages.
     var inflationBombCount: UInt64 = 0
     var receivedByteCount: UInt64 = 0
@@ -48,6 +52,7 @@ extension GRPCServer {
     /// Connections, calls by method and status, and their durations. The labels are the paths that are registered.
     public func collect(into exposition: inout Exposition) {
         collectConnections(into: &exposition)
+        collectCalls(into: &exposition)
         for route in routes.all {
             let metrics = route.metrics
             let labels = [("method", route.path)]
@@ -68,10 +73,17 @@ extension GRPCServer {
         }
     }
 
+    private func collectCalls(into exposition: inout Exposition) {
+        exposition.gauge("raftoral_wire_open_calls", "Calls under way.", openCallCount)
+        exposition.gauge("raftoral_wire_open_call_bytes", "Memory that open calls count as.", context.callByteCount)
+        exposition.counter(
+            "raftoral_wire_excess_calls_total", "Calls refused because the open ones hold too much memory.",
+            context.counters.excessCallCount)
+    }
+
     private func collectConnections(into exposition: inout Exposition) {
         let counters = context.counters
         exposition.gauge("raftoral_wire_connections", "Open connections of callers.", connectionCount)
-        exposition.gauge("raftoral_wire_open_calls", "Calls under way.", openCallCount)
         exposition.gauge(
             "raftoral_wire_inbound_buffered_bytes", "Received and not yet taken by a handler.",
             context.inboundByteCount)
@@ -84,6 +96,10 @@ extension GRPCServer {
             "raftoral_wire_connections_evicted_total",
             "Connections without calls that were closed to make room for others.",
             counters.evictedConnectionCount)
+        exposition.counter(
+            "raftoral_wire_connections_dismissed_total",
+            "Connections of clients sent away by a node that was not ready.",
+            counters.dismissedConnectionCount)
         exposition.counter(
             "raftoral_wire_timeouts_total", "Connections cut because the other side was silent.",
             counters.timeoutCount)

@@ -72,7 +72,7 @@ public final class UnaryCall: ServerCall {
     }
 
     override func receiveEnd() {
-        guard answer == .nothing, case .unary(let handler) = route.kind else { return }
+        guard answer == .nothing else { return }
         let request = request
         self.request = .taken
         switch request {
@@ -80,8 +80,8 @@ public final class UnaryCall: ServerCall {
         case _ where reader.bufferedByteCount > 0:
             conclude(GRPCStatus(.internalError, "the request ends within a message"))
         case .incomplete: conclude(GRPCStatus(.unimplemented, "the request of a unary call has no message"))
-        case .held(let message): handler(self, message)
-        case .assembled(let message): message.withUnsafeBytes { handler(self, $0) }
+        case .held(let message): handle(message)
+        case .assembled(let message): message.withUnsafeBytes { handle($0) }
         case .taken: break
         }
     }
@@ -90,8 +90,14 @@ public final class UnaryCall: ServerCall {
         reader.dropCompressedMessage()
         _ = settle(received: 0, isPaused: false)
         isRequestCompressed = true
-        guard answer == .nothing, case .unary(let handler) = route.kind else { return }
-        message.withUnsafeBytes { handler(self, $0) }
+        if answer == .nothing { message.withUnsafeBytes { handle($0) } }
+    }
+
+    private func handle(_ message: UnsafeRawBufferPointer) {
+        guard case .unary(let handler) = route.kind else { return }
+        // A handler may keep the decoded request until it answers.
+        _ = withConnection { $0.charge(message.count, to: self) }
+        handler(self, message)
     }
 
     override func refuse(_ failure: MessageReader.Failure) { conclude(status(for: failure)) }

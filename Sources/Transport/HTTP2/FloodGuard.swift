@@ -13,6 +13,8 @@ struct FloodGuard {
     /// When the bucket was or will be full (GCRA).
     private var fullTime: Nanoseconds = 0
     private var isPingExpected = false
+    /// Served calls whose RST_STREAM may still come.
+    private var lateResetCount: UInt32 = 0
 
     init(burst: UInt64, perSecond: UInt64) {
         frameCost = .seconds(1) / max(1, perSecond)
@@ -40,6 +42,16 @@ struct FloodGuard {
 
     /// A call came to its end in order: it pays for one frame.
     mutating func didServeCall() { fullTime -= min(fullTime, frameCost) }
+
+    /// An answer is out. Its caller may have cancelled the call meanwhile, and so many others at once.
+    mutating func expectLateReset(countMax: UInt32) { if lateResetCount < countMax { lateResetCount += 1 } }
+
+    /// What RST_STREAM for a stream that is over costs.
+    mutating func lateResetCost() -> Nanoseconds {
+        guard lateResetCount > 0 else { return frameCost }
+        lateResetCount -= 1
+        return 0
+    }
 }
 
 /// What a call costs that its caller gives up.
@@ -52,11 +64,15 @@ struct AbandonedCallCost {
     let frameCost: Nanoseconds
     let limits: WireLimits
 
+    /// Clients have more calls open only when these wait long. More would make every named deadline an excuse.
+    private static let hurriedCallCountMax: UInt32 = 1024
+
     /// `timeout`: from the request's `grpc-timeout`; nil without one. `lifetime`: since the request came.
     func cost(timeout: Nanoseconds?, lifetime: Nanoseconds) -> Nanoseconds {
         let least = min(frameCost, 1_000 * limits.abandonedCallMicroseconds)
         if lifetime >= .milliseconds(limits.patienceMilliseconds) { return least }
         guard let timeout else { return frameCost }
-        return min(frameCost, max(least, timeout / UInt64(max(1, limits.concurrentStreamCountMax))))
+        let callCount = min(Self.hurriedCallCountMax, max(1, limits.concurrentStreamCountMax))
+        return min(frameCost, max(least, timeout / UInt64(callCount)))
     }
 }

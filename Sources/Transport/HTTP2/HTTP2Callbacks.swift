@@ -82,7 +82,10 @@ enum HTTP2Callbacks {
     private static var closeStream: nghttp2_on_stream_close_callback {
         { _, streamID, error, pointer in
             withConnection(pointer) { connection in
-                if error == HTTP2ErrorCode.noError.rawValue { connection.flood.didServeCall() }
+                if error == HTTP2ErrorCode.noError.rawValue {
+                    connection.flood.didServeCall()
+                    connection.flood.expectLateReset(countMax: connection.context.limits.concurrentStreamCountMax)
+                }
                 guard let stream = connection.stream(streamID) else { return }
                 connection.remove(stream, .closed(HTTP2ErrorCode(rawValue: error)))
             }
@@ -202,11 +205,10 @@ extension HTTP2Connection {
         case NGHTTP2_WINDOW_UPDATE.rawValue:
             break
         case NGHTTP2_RST_STREAM.rawValue:
-            var cost = resetCost(stream(streamID))
+            let isOpen = nghttp2_session_find_stream(session, streamID) != nil
+            var cost = isOpen ? resetCost(stream(streamID)) : flood.lateResetCost()
             // An open stream that is reset with NO_ERROR ends like a call that was served, which gives this back.
-            if frame.pointee.rst_stream.error_code == HTTP2ErrorCode.noError.rawValue,
-                nghttp2_session_find_stream(session, streamID) != nil
-            {
+            if frame.pointee.rst_stream.error_code == HTTP2ErrorCode.noError.rawValue, isOpen {
                 cost += flood.frameCost
             }
             endFlood(unless: flood.admit(at: context.clock.now, cost: cost))

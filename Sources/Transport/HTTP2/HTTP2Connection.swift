@@ -24,6 +24,10 @@ class HTTP2Connection: ConnectionHandler {
     final var inboundByteCount = 0
     /// As `HTTP2Context.outboundByteCount`, of this connection.
     final var outboundByteCount = 0
+    /// As `HTTP2Context.callByteCount`, of this connection.
+    final var callByteCount = 0
+    /// Calls that were refused since the last flush. Each holds a stream of nghttp2 until then.
+    final var unsentRefusalCount = 0
     /// Written and not taken by the system at the last look; exact when it is 0.
     final private(set) var unsentByteCount = 0
     final private var writtenByteCount = 0
@@ -80,7 +84,7 @@ class HTTP2Connection: ConnectionHandler {
     /// HEADERS that were submitted cannot be sent.
     func headersNotSent(_ streamID: Int32, error: Int32) {}
     func pongReceived(_ payload: UInt64) {}
-    /// What RST_STREAM of the peer takes of its budget. Nil: the stream is over already, or never was a call.
+    /// What RST_STREAM of the peer takes of its budget. Nil: the stream never was a call.
     func resetCost(_ stream: HTTP2Stream?) -> Nanoseconds { flood.frameCost }
     /// Whether a silent peer is asked for a sign of life.
     var isKeepaliveWanted: Bool { true }
@@ -151,6 +155,7 @@ class HTTP2Connection: ConnectionHandler {
         }
         if result < 0, failure == nil { recordReceiveError(nghttp2_error(Int32(result))) }
         if let failure { return abort(failure) }
+        if unsentRefusalCount >= context.limits.unsentRefusalCountMax { setReadingPaused(true) }
         flushLater()
     }
 
@@ -226,6 +231,7 @@ class HTTP2Connection: ConnectionHandler {
     final func flush() {
         isWaitingForFlush = false
         guard phase == .handshaking || phase == .open else { return }
+        unsentRefusalCount = 0
         let output = context.output
         var isEverythingSent = fill(output)
         if isEverythingSent, resetAnswered() { isEverythingSent = fill(output) }

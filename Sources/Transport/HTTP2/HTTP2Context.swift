@@ -14,6 +14,8 @@ final class HTTP2Context {
     var outboundByteCount = 0
     /// Bytes that the connections have written and the system has not taken.
     var unsentByteCount = 0
+    /// Memory of a server's open calls, as `WireLimits.openCallByteCountMax` counts it.
+    var callByteCount = 0
     var onOutputExceeded: () -> Void = {}
 
     var counters = WireCounters()

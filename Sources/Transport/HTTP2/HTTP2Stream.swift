@@ -25,6 +25,8 @@ public class HTTP2Stream {
     /// The place in the connection's table; the connection's alone to write.
     final var slot = -1
     var timerIndex = -1
+    /// What the connection and the context count as the memory of this call.
+    final var chargedByteCount = 0
 
     final var outbox = OutgoingMessages()
     final private(set) var ending = Ending.open
@@ -302,6 +304,7 @@ public class HTTP2Stream {
             connection.outboundByteCount -= countedOutputByteCount
             context.outboundByteCount -= countedOutputByteCount
             countedOutputByteCount = 0
+            connection.charge(-chargedByteCount, to: self)
             connection.settle(streamID, received: 0, held: -uncreditedByteCount, isEnded: true)
             uncreditedByteCount = 0
         }

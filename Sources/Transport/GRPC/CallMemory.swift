@@ -1,0 +1,28 @@
+import RaftoralBase
+
+// Bounds the open calls of a server by the memory that they hold. A connection may take as much as all of them leave free: the
+// more of them hold something, the less each may. Its reserve is always its own, so that no caller can shut out the others.
+extension HTTP2Connection {
+    final func charge(_ byteCount: Int, to call: HTTP2Stream) {
+        call.chargedByteCount += byteCount
+        callByteCount += byteCount
+        context.callByteCount += byteCount
+    }
+
+    final func hasRoomForCall(byteCount: Int) -> Bool { callByteCount + byteCount <= callByteCountMax }
+
+    /// The last quarter is for calls that end soon.
+    final var hasRoomForWaiting: Bool { callByteCount <= callByteCountMax / 4 * 3 }
+
+    private final var callByteCountMax: Int {
+        max(context.limits.reservedCallByteCount, context.limits.openCallByteCountMax - context.callByteCount)
+    }
+
+    final var tooManyCalls: GRPCStatus {
+        GRPCStatus(
+            .resourceExhausted,
+            "the \(streams.count) open calls of this connection use up its part of the server's "
+                + "\(context.limits.openCallByteCountMax) bytes for calls (wire.openCallByteCountMax): "
+                + "try again when some have ended")
+    }
+}

@@ -20,6 +20,7 @@ extension Node {
         forgetFormerMembers(now)
         askWhetherRemoved(now)
         watchDisk(now)
+        dropCallsOfSilentPeers(now)
         handshakes.tick(now: now)
         watchCluster(now)
         for group in groups where group.isLeader {

@@ -27,6 +27,7 @@ public final class Node {
     package let log: RateLimitedLogger
     let server: GRPCServer
     let listener: any Listener
+    let gate: NodeStarter.Gate
     package let dataDirectory: DataDirectory
     let durableLog: DurableLog
     package let stores: FlatMap<GroupID, GroupStore>
@@ -109,6 +110,7 @@ public final class Node {
         self.advertisedAddress = advertisedAddress
         server = starter.server
         listener = starter.listener
+        gate = starter.gate
         dataDirectory = starter.dataDirectory
         self.durableLog = durableLog
         self.stores = stores
@@ -236,7 +238,7 @@ public final class Node {
         completion answer: @escaping PendingProposals.Completion
     ) {
         let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
-        if let error = obstacle(toProposing: payload, to: group) { return completion(.failure(error)) }
+        if let error = obstacle(toProposing: payload, command, to: group) { return completion(.failure(error)) }
         let sequence = nextSequence
         nextSequence += 1
         let origin = ProposalID(node: id, incarnation: incarnation, sequence: sequence)
@@ -249,12 +251,13 @@ public final class Node {
 
     /// A function of its own, because the compiler copies `propose` for each caller.
     @inline(never)
-    private func obstacle(toProposing payload: [UInt8], to group: RaftGroup) -> CommandError? {
+    private func obstacle(toProposing payload: [UInt8], _ command: ProposedCommand?, to group: RaftGroup)
+        -> CommandError?
+    {
         if phase != .running, phase != .draining { return .shuttingDown }
-        guard payload.count <= limits.node.commandByteCountMax else {
+        if payload.count > limits.node.commandByteCountMax, payload.count > byteCountMax(of: command) {
             // Appended, it could never be replicated, and nothing behind it either.
-            return .tooLarge(
-                "the command has \(payload.count) bytes; at most \(limits.node.commandByteCountMax) are allowed")
+            return .tooLarge(byteCount: payload.count, byteCountMax: byteCountMax(of: command))
         }
         if let refusal = fullDiskRefusal(of: group) { return refusal }
         guard group.proposals.count < limits.node.pendingProposalCountMax,
@@ -355,7 +358,7 @@ public final class Node {
             refuseUnreachableReads(of: group)
             metrics.sample(group)
         }
-        readiness.tick(now: now)
+        readiness.tick()
         fireTimers()
         for group in groups { advanceExecutions(of: group) }
         dispatcher?.tick()

@@ -87,7 +87,7 @@ package final class PeerLinks {
         }
         let channel = GRPCChannel(
             network: environment.network, clock: environment.clock, turns: environment.turns, target: address,
-            limits: limits.wire,
+            limits: limits.peerWire,
             random: SeededRandom(seed: random.next()), credentials: environment.credentials)
         let link = PeerLink(
             peer: peer, address: address, channel: channel, greeting: greeting, limits: limits.node,

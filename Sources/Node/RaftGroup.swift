@@ -226,7 +226,7 @@ final class RaftGroup {
 
     /// What nodes forward are commands, no larger than they take them. Changes of the configuration are the leader's own.
     private func isProposable(_ entry: Entry) -> Bool {
-        entry.kind == .normal && entry.data.count <= ProposalEnvelope.byteCount + limits.node.commandByteCountMax
+        entry.kind == .normal && entry.data.count <= ProposalEnvelope.byteCount + limits.largeMessageByteCountMax
     }
 
     /// One change at a time: the core would turn a second one into an empty entry.

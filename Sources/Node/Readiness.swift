@@ -1,15 +1,27 @@
 import RaftoralBase
+import RaftoralTransport
 
-/// Whether this node is fit to serve: each of its groups has a leader, and has once, since it last had none, confirmed
-/// that its state here is as new as everything acknowledged anywhere.
+/// Whether this node is fit to serve: each of its groups has a leader, and the node keeps confirming by linearizable reads
+/// that its state is as new as everything acknowledged anywhere. A node that stays unfit sends its clients away.
 ///
-/// Level-triggered: looks at every tick, and asks again for what got lost.
+/// Level-triggered: looks at every tick, and asks again for what got lost. Counts ticks, because the time in which the
+/// loop stood still says nothing about peers and disks.
 final class Readiness {
+    private struct GroupState {
+        /// A read was confirmed, and the group has neither stalled nor been without a leader for long since.
+        var isCaughtUp = false
+        var isProbing = false
+        var ticksSinceConfirmation: UInt64 = 0
+        var leaderlessTicks: UInt64 = 0
+        /// For which the state store has kept the group from taking commands.
+        var heldUpTicks: UInt64 = 0
+    }
+
     private unowned let node: Node
-    /// Groups that have caught up and not been without a leader for long since.
-    private var caughtUp: Set<GroupID> = []
-    private var asking: Set<GroupID> = []
-    private var leaderlessSince = FlatMap<GroupID, Nanoseconds>()
+    private var states = FlatMap<GroupID, GroupState>()
+    /// The write to the log that is under way, by its beginning, and for how long it has been.
+    private var write: (since: Nanoseconds?, ticks: UInt64) = (nil, 0)
+    private var unreadyTicks: UInt64 = 0
     private var lastReasons: [String] = []
 
     /// Something about it has changed.
@@ -20,54 +32,102 @@ final class Readiness {
     /// Empty: ready. In plain words what is missing.
     var reasons: [String] {
         if node.phase != .running { return ["the node is shutting down"] }
-        let reasons: [String] = node.groups.compactMap { group in
-            if group.leader == .none { return "group \(group.id) has no leader" }
-            return caughtUp.contains(group.id) ? nil : "group \(group.id) has not caught up"
+        if node.isToldToHandOver || node.membership.isRemoved(node.id) {
+            return ["the node was removed from the cluster"]
         }
-        // Others continue and this node cannot follow. When all are full, its reads are as good as theirs.
-        let isLeftBehind =
-            node.isDiskFull
-            && node.groups.contains { !$0.isLeader && $0.leader != .none && node.disk.peers[$0.leader] == nil }
-        return isLeftBehind ? reasons + [node.diskProblem ?? ""] : reasons
+        var reasons = node.groups.compactMap(reason)
+        if isLeftBehind || write.ticks >= stalledTicks, let problem = node.diskProblem { reasons.append(problem) }
+        return reasons
     }
 
     var isReady: Bool { reasons.isEmpty }
 
-    func isReady(_ group: GroupID) -> Bool {
-        guard node.phase == .running, let found = node.groups[group] else { return false }
-        return found.leader != .none && caughtUp.contains(group)
+    private func reason(_ group: RaftGroup) -> String? {
+        if group.leader == .none { return "group \(group.id) has no leader" }
+        guard let state = states[group.id], state.isCaughtUp else { return "group \(group.id) has not caught up" }
+        return state.heldUpTicks >= stalledTicks ? "group \(group.id) waits for its state store" : nil
     }
 
-    func tick(now: Nanoseconds) {
-        for group in node.groups {
-            if group.leader == .none {
-                let since = leaderlessSince[group.id] ?? now
-                leaderlessSince[group.id] = since
-                // An election in time loses nothing; after a longer one others may have gone on without this node.
-                if now >= since + electionTimeout { caughtUp.remove(group.id) }
-            } else {
-                leaderlessSince[group.id] = nil
-                if !caughtUp.contains(group.id), !asking.contains(group.id) { ask(group) }
+    /// Others continue and this node cannot follow. When all are full, its reads are as good as theirs.
+    private var isLeftBehind: Bool {
+        node.isDiskFull
+            && node.groups.contains { group in
+                let disk = node.disk.peers[group.leader]
+                return !group.isLeader && group.leader != .none && disk != .full && disk != .fullMajority
             }
-        }
+    }
+
+    func tick() {
+        for group in node.groups { watch(group) }
+        write = (
+            node.writes.writingSince, node.writes.writingSince.map { $0 == write.since ? write.ticks + 1 : 0 } ?? 0
+        )
         let reasons = reasons
+        unreadyTicks = reasons.isEmpty ? 0 : unreadyTicks + 1
+        updateDismissal(reasons)
         guard reasons != lastReasons else { return }
         lastReasons = reasons
         onChange()
     }
 
-    private var electionTimeout: Nanoseconds {
-        2 * UInt64(node.limits.raft.electionTicks) * .milliseconds(node.limits.raft.tickMilliseconds)
+    private func watch(_ group: RaftGroup) {
+        var state = states[group.id] ?? GroupState()
+        // A full disk has a rule of its own.
+        let isExcused = node.isDiskFull
+        let probeTicks = ticks(node.limits.node.readinessProbeMilliseconds)
+        state.ticksSinceConfirmation = isExcused ? 0 : state.ticksSinceConfirmation + 1
+        state.heldUpTicks = group.isAheadOfStore && !isExcused ? state.heldUpTicks + 1 : 0
+        state.leaderlessTicks = group.leader == .none ? state.leaderlessTicks + 1 : 0
+        // An election in time loses nothing; after a longer one others may have gone on without this node.
+        if state.leaderlessTicks > 2 * UInt64(node.limits.raft.electionTicks)
+            || state.ticksSinceConfirmation >= probeTicks + stalledTicks
+        {
+            state.isCaughtUp = false
+        }
+        let isDue = !state.isCaughtUp || state.ticksSinceConfirmation >= probeTicks
+        if isDue, !state.isProbing, group.leader != .none {
+            state.isProbing = true
+            probe(group)
+        }
+        states[group.id] = state
     }
 
-    private func ask(_ group: RaftGroup) {
-        asking.insert(group.id)
+    /// Not by `readBarrier`: this read is neither refused with those of clients, nor counted among them.
+    private func probe(_ group: RaftGroup) {
+        // A read that takes longer confirms a state that is too old by then.
+        let expires = node.environment.clock.now + .milliseconds(node.limits.node.stalledMilliseconds)
         // The group itself holds this until it is answered.
-        node.readBarrier(group) { [unowned self, unowned group] result in
-            asking.remove(group.id)
-            if case .success = result, group.leader != .none { caughtUp.insert(group.id) }
+        group.reads.add(expires: expires) { [unowned self, unowned group] result in
+            guard var state = states[group.id] else { return }
+            state.isProbing = false
+            if case .success = result, group.leader != .none {
+                state.isCaughtUp = true
+                state.ticksSinceConfirmation = 0
+            }
+            states[group.id] = state
         }
     }
+
+    private func updateDismissal(_ reasons: [String]) {
+        let wasDismissing = node.server.dismissal != nil
+        guard node.phase == .running, wasDismissing || !reasons.isEmpty else { return }
+        if reasons.isEmpty {
+            node.server.dismissal = nil
+            return node.log(.notice, "the node is ready, and serves clients again")
+        }
+        guard unreadyTicks >= ticks(node.limits.node.unreadyGraceMilliseconds),
+            !wasDismissing || reasons != lastReasons
+        else { return }
+        let text = reasons.joined(separator: "; ")
+        if !wasDismissing {
+            node.log(.warning, "the node is not ready, and sends its clients away", ["reason": "\(text)"])
+        }
+        node.server.dismissal = GRPCStatus(.unavailable, "node \(node.id) cannot serve (\(text)): ask another node")
+    }
+
+    private var stalledTicks: UInt64 { ticks(node.limits.node.stalledMilliseconds) }
+
+    private func ticks(_ milliseconds: UInt64) -> UInt64 { max(1, milliseconds / node.limits.raft.tickMilliseconds) }
 }
 
 extension Node {

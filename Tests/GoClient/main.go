@@ -3,6 +3,7 @@
 //	GO111MODULE=off GOPATH=/usr/share/gocode go build -o client Tests/GoClient/*.go
 //	client calls ADDRESS              against grpc-echo-server
 //	client polls ADDRESS FULL EMPTY   against a node
+//	client waits ADDRESS COUNT        against a node that has the running workflow "awaited"
 package main
 
 import (
@@ -135,15 +136,18 @@ func run(arguments []string) error {
 	if arguments[0] == "calls" {
 		return echo(arguments[1])
 	}
-	full, err := strconv.Atoi(arguments[2])
+	count, err := strconv.Atoi(arguments[2])
 	if err != nil {
 		return err
+	}
+	if arguments[0] == "waits" {
+		return waits(arguments[1], count)
 	}
 	empty, err := strconv.Atoi(arguments[3])
 	if err != nil {
 		return err
 	}
-	return polls(arguments[1], full, empty)
+	return polls(arguments[1], count, empty)
 }
 
 func main() {

@@ -1,6 +1,8 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralStorageTesting
 import RaftoralMessages
+import RaftoralTemporalMessages
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralNode
@@ -31,6 +33,8 @@ final class JoinUnderLoadTests: XCTestCase {
         var count = 0
         /// Between one write and the next.
         var pause: Nanoseconds = 0
+        /// Proposed after every fifth write, once the node has made an image.
+        var command: ExecutionCommand?
     }
 
     private let load = Load()
@@ -45,6 +49,10 @@ final class JoinUnderLoadTests: XCTestCase {
                 let value = Array("\(load.count)-".utf8) + [UInt8](repeating: 120, count: 400)
                 let isPut = (try? await node.put(PutRequest(key: "key-\(load.count % 150)", value: value))) != nil
                 if isPut { load.count += 1 }
+                if let command = load.command, load.count % 5 == 0, node.metrics.images.made > 0 {
+                    node.propose(command, to: node.groups[.firstWorkflows]) { _ in }
+                    if node.metrics.images.catchUpBytes > 0 { load.command = nil }
+                }
                 if load.pause > 0 {
                     await withCheckedContinuation { continuation in
                         _ = node.environment.clock.schedule(after: load.pause) { continuation.resume() }
@@ -75,6 +83,27 @@ final class JoinUnderLoadTests: XCTestCase {
         XCTAssertEqual(digests(first), digests(joiner))
         first.pass { node.catchUps.oldestIndex(of: .firstWorkflows) == nil }
         XCTAssertNil(node.catchUps.oldestIndex(of: .firstWorkflows), "nothing is kept for it any more")
+    }
+
+    func test_commandsAboveTheLimitOfRequestsReachItFromTheDisk() throws {
+        let byteCountMax = 132 << 10
+        for machine in [first, joiner] {
+            machine.limits.wire.messageByteCountMax = byteCountMax
+            machine.limits.raft.messageByteCountMax = 16 << 10
+            machine.limits.node.commandByteCountMax = 66 << 10
+        }
+        let input = Payload(data: [UInt8](repeating: 1, count: byteCountMax)).list
+        let signal = Temporal.SignalWorkflowExecutionRequest(
+            workflowExecution: .init(workflowID: "nobody"), signalName: "large", input: input)
+        load.command = .signal(.init(request: signal))
+        load.pause = .milliseconds(4)
+        try begin()
+        let node = try XCTUnwrap(first.node)
+        first.pass { voterCount() == 2 }
+        load.isOver = true
+        first.pass { digests(first) == digests(joiner) }
+        XCTAssertEqual(digests(first), digests(joiner))
+        XCTAssertGreaterThan(node.metrics.images.catchUpBytes, UInt64(byteCountMax), "a large one came from the disk")
     }
 
     /// What the log in memory still has may not be committed, or not be what the disk has there.

@@ -38,6 +38,7 @@ final class TestMachine {
     /// Of the node, when it starts.
     var limits = TestMachine.limits
     var repairsFromPeers = false
+    var protocolLevel = Version.protocolLevel
 
     /// The workflows that the node knows.
     var registry = WorkflowRegistry()
@@ -167,6 +168,7 @@ final class TestMachine {
             address: address, dataDirectory: "/data", bootstrap: peers.isEmpty, peers: peers,
             discoveryTimeoutSeconds: 10, hostName: loop.host, limits: limits)
         configuration.repairsFromPeers = repairsFromPeers
+        configuration.protocolLevel = protocolLevel
         let bound = LoopBound((test: self, environment: environment, registry: registry), to: loop)
         loop.start {
             let (test, environment, registry) = bound.value

@@ -3,7 +3,7 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTransport
 
-/// `grpc.health.v1.Health`: overall, and of each service by the group that it needs.
+/// `grpc.health.v1.Health`: the node's readiness, whichever of its services is named.
 final class HealthService {
     static let check = "/grpc.health.v1.Health/Check"
     static let watch = "/grpc.health.v1.Health/Watch"
@@ -71,14 +71,7 @@ final class HealthService {
 
     /// Nil: no such service.
     private func status(of service: String) -> HealthStatus? {
-        let isServing: Bool
-        switch service {
-        case "": isServing = node.readiness.isReady
-        case "raftoral.WorkflowService", "raftoral.VariableService":
-            isServing = node.readiness.isReady(.firstWorkflows)
-        case _ where node.server.serviceNames.contains(service): isServing = node.phase == .running
-        default: return nil
-        }
-        return isServing ? .serving : .notServing
+        guard service.isEmpty || node.server.serviceNames.contains(service) else { return nil }
+        return node.readiness.isReady ? .serving : .notServing
     }
 }

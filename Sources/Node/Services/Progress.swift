@@ -15,10 +15,7 @@ extension WorkflowService {
             let known = request.afterLogIndex
             if let answer = progress(of: found, after: known) { return answer }
             guard !call.isCancelled else { return nil }
-            guard node.runWaiters.count < node.limits.node.pendingResultCountMax else {
-                throw GRPCStatus(
-                    code: .resourceExhausted, message: "too many calls wait for workflows: try again later")
-            }
+            if let status = node.obstacle(toWaiting: call, beside: node.runWaiters.count) { throw status }
             let index = found.id.index
             let key = node.runWaiters.add(index) { _ in
                 guard let run = group.workflows?.run(found.id) else {
@@ -59,6 +56,7 @@ extension WorkflowService {
             return call.fail(
                 .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
         }
+        guard fits(texts, request.input, call) else { return }
         find(request.workflowID, request.runID, texts, call) { execution in
             let input = Temporal.Input(name: request.name, args: (request.input ?? .null).list)
             let update = Temporal.UpdateWorkflowExecutionRequest(

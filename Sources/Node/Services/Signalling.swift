@@ -11,6 +11,7 @@ extension WorkflowService {
     func signal(_ call: any ServiceCall, _ request: SignalWorkflowRequest) {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the signal's name is empty") }
         let texts = [request.name, request.requestID]
+        guard fits(texts, request.value, call) else { return }
         send(to: request.workflowID, request.runID, texts, call, SignalWorkflowResponse()) { execution in
             .signal(
                 .init(
@@ -21,12 +22,23 @@ extension WorkflowService {
     }
 
     func cancel(_ call: any ServiceCall, _ request: CancelWorkflowRequest) {
+        guard fits([request.reason], nil, call) else { return }
         send(to: request.workflowID, request.runID, [request.reason], call, CancelWorkflowResponse()) { execution in
             .cancel(
                 .init(
                     request: Temporal.RequestCancelWorkflowExecutionRequest(
                         workflowExecution: execution, identity: "raftoral", reason: request.reason)))
         }
+    }
+
+    /// Temporal's commands may be larger than this API allows. False: the call has failed.
+    func fits(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
+        let byteCount = texts.reduce(payload.map { $0.data.count + $0.encoding.utf8.count } ?? 0) { $0 + $1.utf8.count }
+        let byteCountMax = node.limits.node.commandByteCountMax
+        if byteCount > byteCountMax {
+            call.fail(CommandError.tooLarge(byteCount: byteCount, byteCountMax: byteCountMax))
+        }
+        return byteCount <= byteCountMax
     }
 
     private func send(

@@ -47,6 +47,8 @@ protocol ServiceCall: AnyObject {
     var supportedFeatures: String { get }
     /// What clients of Temporal's API call themselves, in the header `client-name`.
     var clientName: String { get }
+    /// Why its connection has no room for another long wait; nil when it has.
+    var obstacleToWaiting: GRPCStatus? { get }
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
     /// Without `details`, a caller of Temporal's API gets those that are usual for the status.
@@ -57,6 +59,7 @@ extension ServiceCall {
     var deadline: Nanoseconds? { nil }
     var isForwarded: Bool { false }
     var callID: String { "" }
+    var obstacleToWaiting: GRPCStatus? { nil }
     var supportedFeatures: String { "" }
     var clientName: String { "" }
     func supports(_ feature: Substring) -> Bool { supportedFeatures.split(separator: ",").contains(feature) }
@@ -104,6 +107,10 @@ extension ServiceCall {
 }
 
 extension CommandError {
+    static func tooLarge(byteCount: Int, byteCountMax: Int) -> CommandError {
+        .tooLarge("the command has \(byteCount) bytes; at most \(byteCountMax) are allowed")
+    }
+
     var status: GRPCStatus {
         switch self {
         case .overloaded(let reason): GRPCStatus(code: .resourceExhausted, message: reason)

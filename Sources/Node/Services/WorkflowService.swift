@@ -51,9 +51,7 @@ struct WorkflowService: WorkflowServiceHandler {
         guard node.phase == .running else { throw CommandError.shuttingDown.status }
         // The caller may have gone while the read was confirmed; nobody would tell us any more.
         guard !call.isCancelled else { return }
-        guard node.resultWaiters.count < node.limits.node.pendingResultCountMax else {
-            throw GRPCStatus(code: .resourceExhausted, message: "too many calls wait for results: try again later")
-        }
+        if let status = node.obstacle(toWaiting: call, beside: node.resultWaiters.count) { throw status }
         let waiter = ResultWaiters.Waiter(call: call) {
             guard let found = group.workflows?.run(run) else {
                 // A snapshot took the place of what came in between: the run ended and was forgotten.

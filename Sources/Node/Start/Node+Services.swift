@@ -50,5 +50,6 @@ extension Node {
             service.registerRefusals(on: server)
             TemporalOperatorService(service: service).register(on: server)
         }
+        server.setPolicies(policy(ofPath:))
     }
 }

@@ -42,7 +42,7 @@ final class LeaderChannels {
         let new = Channel(
             GRPCChannel(
                 network: node.environment.network, clock: node.environment.clock, turns: node.environment.turns,
-                target: address, limits: node.limits.wire, random: SeededRandom(seed: node.random.next()),
+                target: address, limits: node.limits.peerWire, random: SeededRandom(seed: node.random.next()),
                 credentials: node.environment.credentials))
         channels.append(new)
         return new

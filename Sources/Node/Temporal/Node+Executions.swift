@@ -153,6 +153,7 @@ private final class RelayedCall: ServiceCall {
     var isCancelled: Bool { call.isCancelled }
     var deadline: Nanoseconds? { call.deadline }
     var trace: TraceContext? { call.trace }
+    var obstacleToWaiting: GRPCStatus? { call.obstacleToWaiting }
     var supportedFeatures: String { call.supportedFeatures }
 
     func respond(_ bytes: [UInt8]) {

@@ -60,6 +60,7 @@ final class PendingQueries {
                 + "for all: try again later"
             return ExecutionRejection.exhausted(reason).fail(call)
         }
+        if let status = call.obstacleToWaiting { return call.fail(status) }
         lastNumber += 1
         let number = lastNumber
         queries[number] = query

@@ -235,7 +235,8 @@ final class TaskDispatcher {
         if endedWorkers[poller.workerKey] ?? 0 > now { return poller.call.respond([]) }
         guard pollerCount < node.limits.node.pollCountMax else {
             return poller.call.fail(
-                .resourceExhausted, "\(pollerCount) polls are waiting here: ask another node, or later")
+                .resourceExhausted,
+                "\(pollerCount) polls are waiting here (node.pollCountMax): ask another node, or later")
         }
         let patience = pollTime(of: poller.call)
         poller.timer = node.environment.clock.schedule(after: patience) { [weak self] in self?.giveUp(poller) }

@@ -73,9 +73,7 @@ extension TemporalService {
         _ call: any ServiceCall
     ) {
         guard !call.isCancelled else { return }
-        guard node.runWaiters.count < node.limits.node.pendingResultCountMax else {
-            return call.fail(.resourceExhausted, "too many calls wait for events: try again later")
-        }
+        if let status = node.obstacle(toWaiting: call, beside: node.runWaiters.count) { return call.fail(status) }
         let index = run.id.index
         var timer: (any ScheduledTimer)?
         let key = node.runWaiters.add(index) { [group] _ in

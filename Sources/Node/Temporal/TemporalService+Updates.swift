@@ -129,9 +129,7 @@ extension TemporalService {
             return true
         }
         if answer(nil) { return }
-        guard node.runWaiters.count < node.limits.node.pendingResultCountMax else {
-            return call.fail(.resourceExhausted, "too many calls wait for workflows: try again later")
-        }
+        if let status = node.obstacle(toWaiting: call, beside: node.runWaiters.count) { return call.fail(status) }
         let key = node.runWaiters.add(index) { rejection in
             guard answer(rejection) else { return false }
             timer?.cancel()

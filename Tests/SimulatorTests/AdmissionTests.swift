@@ -1,0 +1,69 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorageTesting
+import RaftoralTemporalMessages
+import RaftoralTransport
+import RaftoralWorkflow
+import XCTest
+
+@_spi(Simulation) @testable import RaftoralNode
+@testable import RaftoralSimulator
+
+/// Limits of a node on the size of commands and on calls that wait.
+final class AdmissionTests: XCTestCase {
+    private typealias Path = TemporalWorkflowServicePath
+
+    private let network = SimulatedNetwork(world: SimulatedWorld(seed: 4))
+    private lazy var machine = TestMachine(disk: FaultDisk(seed: 4), network: network)
+    private lazy var caller = TestCaller(of: machine, network)
+
+    override func tearDown() {
+        caller.end()
+        machine.end()
+    }
+
+    /// Nil: the call succeeded.
+    private func failure(_ path: String, _ request: [UInt8]) -> GRPCStatus? {
+        var answer: Result<[UInt8], GRPCStatus>?
+        caller.ask(path, request) { answer = $0 }
+        machine.pass { answer != nil }
+        if case .failure(let status) = answer ?? .failure(GRPCStatus(.unknown)) { return status }
+        return nil
+    }
+
+    private func start(level: UInt32, byteCount: Int = 0) throws -> GRPCStatus? {
+        machine.protocolLevel = level
+        let node = try XCTUnwrap(machine.start()).get()
+        machine.pass { node.membership.state.protocolLevel == level }
+        let request = Temporal.StartWorkflowExecutionRequest(
+            workflowID: "w", workflowType: .init(name: "t"), taskQueue: .init(name: "q"),
+            input: byteCount > 0 ? Payload(data: [UInt8](repeating: 1, count: byteCount)).list : [], requestID: "r")
+        return failure(Path.startWorkflowExecution, request.encoded())
+    }
+
+    func test_commandsStaySmallWhileAMemberMayBeOfAnOlderRelease() throws {
+        machine.limits.node.commandByteCountMax = 66 << 10
+        let status = try start(level: Version.rulesLevel - 1, byteCount: 70 << 10)
+        XCTAssertEqual(status?.message.hasPrefix("grpc: received message larger than max"), true, "\(status as Any)")
+    }
+
+    func test_aWaitBeyondTheLimitIsRefusedByItsNameAndOtherCallsContinue() throws {
+        machine.limits.node.pendingResultCountMax = 3
+        XCTAssertNil(try start(level: Version.protocolLevel))
+        let execution = Temporal.WorkflowExecution(workflowID: "w")
+        let wait = Temporal.GetWorkflowExecutionHistoryRequest(
+            execution: execution, waitNewEvent: true, historyEventFilterType: .closeEvent
+        ).encoded()
+        var answerCount = 0
+        for _ in 0..<3 {
+            caller.ask(Path.getWorkflowExecutionHistory, wait) { if case .success = $0 { answerCount += 1 } }
+        }
+        let refusal = failure(Path.getWorkflowExecutionHistory, wait)
+        XCTAssertEqual(refusal?.code, .resourceExhausted)
+        XCTAssertEqual(refusal?.message.contains("at most 3 (node.pendingResultCountMax)"), true)
+        let end = Temporal.TerminateWorkflowExecutionRequest(workflowExecution: execution)
+        XCTAssertNil(failure(Path.terminateWorkflowExecution, end.encoded()))
+        machine.pass { answerCount == 3 }
+        XCTAssertEqual(answerCount, 3)
+    }
+}

@@ -14,6 +14,7 @@ extension HostPort {
             return "write HOST:PORT, without blanks and slashes"
         }
         guard let colon = text.lastIndex(of: ":") else {
+            if UInt16(text) != nil { return "the host is missing: write HOST:PORT, for example 127.0.0.1:\(text)" }
             return "the port is missing: write HOST:PORT, for example \(text.isEmpty ? "127.0.0.1" : text):5001"
         }
         let (host, port) = (text[..<colon], text[text.index(after: colon)...])

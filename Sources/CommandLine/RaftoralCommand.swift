@@ -33,6 +33,9 @@ struct RaftoralCommand: ParsableCommand {
         commandName: "raftoral",
         abstract: "Durable workflows that survive the loss of machines, in one program.",
         discussion: """
+            A node for development, for workers and clients of Temporal's SDKs at 127.0.0.1:7233:
+              raftoral dev
+
             The first node of a cluster, another one, and a workflow on them:
               raftoral --address 127.0.0.1:5001 --bootstrap
               raftoral --address 127.0.0.1:5002 --peers 127.0.0.1:5001
@@ -48,7 +51,7 @@ struct RaftoralCommand: ParsableCommand {
         version: Version.text,
         subcommands: [
             ServeCommand.self, WorkflowCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
-            BackupCommand.self, RestoreCommand.self,
+            BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
 }

@@ -1,11 +1,8 @@
 import ArgumentParser
 import FoundationEssentials
-import Glibc
 import Logging
 import Raftoral
 import RaftoralClientCommands
-import RaftoralReactor
-import RaftoralWorkflow
 import RaftoralBase
 
 struct ServeCommand: ParsableCommand {
@@ -75,19 +72,10 @@ struct ServeCommand: ParsableCommand {
     }
 
     func run() throws {
-        let configuration = configuration
-        let reactor = configuration.limits.reactor
-        DescriptorBudget.raise(to: configuration.limits.wire.connectionCountMax + 2 * reactor.reservedDescriptorCount)
-        try Console.writeInBackground(limits: configuration.limits.telemetry, metrics: configuration.metrics) {
-            [logFormat] count in
-            logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
-        }
-        LineLogHandler.install(level: logLevel, format: logFormat)
-        let loop = try EventLoop()
-        let code = ServerProcess(self, configuration, on: loop).run()
-        loop.close()
-        Console.flush()
-        if code != 0 { throw ExitCode(code) }
+        try ServerProcess.run(
+            ServerSettings(
+                configuration: configuration, isInMemory: inMemory, adminAddress: adminAddress,
+                security: security.files, logLevel: logLevel, logFormat: logFormat))
     }
 
     private var configuration: NodeConfiguration {
@@ -101,112 +89,6 @@ struct ServeCommand: ParsableCommand {
 
     private var dataDirectory: String {
         dataDir ?? "raftoral-data/" + address.description.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" }
-    }
-}
-
-/// What a node ends with, for whoever starts it again. Documented in docs/commands.md.
-private enum ServerExit: Int32 {
-    case failed = 1
-    /// It is no member any more: starting it again would only end the same way.
-    case removed = 3
-}
-
-/// The life of `raftoral serve`: the node, and the signals that end it.
-private final class ServerProcess {
-    private let loop: EventLoop
-    private let flags: ServeCommand
-    private let configuration: NodeConfiguration
-    private var report = StartReport()
-    private var node: RunningNode?
-    private var exitCode: Int32 = 0
-    private var isStopping = false
-    private var signals: SignalWatch?
-    private var reloads: SignalWatch?
-
-    init(_ flags: ServeCommand, _ configuration: NodeConfiguration, on loop: EventLoop) {
-        self.flags = flags
-        self.configuration = configuration
-        self.loop = loop
-    }
-
-    /// Returns the exit code once the node has ended.
-    func run() -> Int32 {
-        signals = loop.onSignal([SIGINT, SIGTERM]) { [unowned self] _ in stopGracefully() }
-        // Also without files to read again, and while the node starts: unhandled, it would end the process.
-        reloads = loop.onSignal([SIGHUP]) { [unowned self] _ in reload() }
-        // A background job that writes to its terminal would be stopped by default.
-        signal(SIGTTOU, SIG_IGN)
-        let bound = LoopBound(self, to: loop)
-        loop.start { await bound.value.start() }
-        loop.run()
-        return exitCode
-    }
-
-    private func start() async {
-        let process = LoopBound(self, to: loop)
-        do {
-            node = try await RunningNode.start(
-                configuration, on: loop, disk: flags.inMemory ? MemoryDisk() : FileDisk(),
-                adminAddress: flags.adminAddress, security: flags.security.files,
-                onStop: { process.value.fail($0) },
-                report: { process.value.report.print($0) },
-                onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
-                workflows: { SampleWorkflows.register(in: &$0) })
-            // Once the first answers are out: parsing of flags, joining and recovery are over.
-            _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
-        } catch {
-            fail(error)
-        }
-    }
-
-    private func fail(_ error: any Error) {
-        guard !isStopping else { return }
-        switch flags.logFormat {
-        case .text: Console.error("✗ \(error)")
-        case .json: Console.error(flags.logFormat.line(.critical, "\(error)"))
-        }
-        exitCode = if case NodeError.removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
-        end()
-    }
-
-    private func stopGracefully() {
-        if isStopping { leave(130) }
-        isStopping = true
-        Console.out("🛑 Shutdown signal received, stopping gracefully...")
-        guard let node else {
-            // Still starting: nobody has been promised anything.
-            Console.out("✓ Server stopped")
-            leave(0)
-        }
-        let bound = LoopBound((process: self, node: node), to: loop)
-        loop.start {
-            await bound.value.node.shutdown()
-            bound.value.process.finish()
-        }
-    }
-
-    private func reload() {
-        if flags.security.files.isEmpty {
-            Logger(label: "raftoral").notice("SIGHUP: this node has no files of TLS or access to read again")
-        } else {
-            node?.reloadSecurityFiles()
-        }
-    }
-
-    private func leave(_ code: Int32) -> Never {
-        Console.flush()
-        exit(code)
-    }
-
-    private func finish() {
-        Console.out("✓ Server stopped")
-        end()
-    }
-
-    private func end() {
-        signals?.cancel()
-        reloads?.cancel()
-        loop.stop()
     }
 }
 

@@ -133,7 +133,7 @@ extension Node {
 
     // MARK: -
 
-    private func local<Response: WireMessage>(
+    func local<Response: WireMessage>(
         timeout: Nanoseconds? = nil, _ ask: (RaftGroup, any ServiceCall) -> Void
     ) async throws(GRPCStatus) -> Response {
         guard let group = groups[.firstWorkflows] else {

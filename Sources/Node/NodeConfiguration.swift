@@ -30,6 +30,8 @@ public struct NodeConfiguration: Sendable {
     public var access: AccessControl?
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
+    /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.
+    package var development: DevelopmentSettings?
     /// For tests: what the node says it knows, in the place of `Version.protocolLevel`.
     @_spi(Simulation) public var protocolLevel = Version.protocolLevel
     @_spi(Simulation) public var observer: (any NodeObserver)?

@@ -39,6 +39,7 @@ def commands(processes, path: tuple[str, ...] = ()) -> dict[tuple[str, ...], dic
 
 def test_the_page_has_each_flag_of_each_command(processes):
     found = commands(processes)
+    assert found.pop(("server", "start-dev")) == found[("dev",)]
     headings = {" ".join(("raftoral", *command)) for command in found}
     assert headings == set(re.findall(r"^##+ (raftoral .*)$", PAGE, re.MULTILINE))
     for command, flags in found.items():

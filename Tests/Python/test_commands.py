@@ -158,6 +158,7 @@ def test_every_spelling_of_a_status_is_taken(processes, node):
         ("localhost", "the port is missing: write HOST:PORT, for example localhost:5001"),
         ("http://localhost:5001", "without 'http://'"),
         (":5001", "the host is missing"),
+        ("7233", "the host is missing: write HOST:PORT, for example 127.0.0.1:7233"),
         ("127.0.0.1:70000", "the port is a number from 0 to 65535, not '70000'"),
         ("::1:5001", "write an IPv6 address in brackets"),
         ("a b:1", "without blanks"),

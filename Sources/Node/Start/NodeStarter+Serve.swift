@@ -39,13 +39,15 @@ extension NodeStarter {
         node.startRuntimes()
         node.registerServices()
         node.begin()
-        gate.isOpen = true
+        gate.isOpen = configuration.development == nil
         // A single voter need not wait for an election timeout.
         for group in groups where group.configuration.voters == [identity.nodeID] { try? group.core.campaign() }
         let patience = environment.clock.now + .milliseconds(configuration.limits.node.proposalTimeoutMilliseconds)
         let isNew = members != nil
         await node.wait(until: patience) {
-            !isNew || node.groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
+            // The first node of a cluster has nothing to catch up with: it passes health checks once it has started.
+            if members == 1 { return node.readiness.isReady }
+            return !isNew || node.groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
         }
         // Its disk may have failed, or the cluster removed it, before anybody could be told.
         if let reason = node.stopReason { throw reason }

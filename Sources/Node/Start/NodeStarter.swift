@@ -36,6 +36,9 @@ final class NodeStarter {
         self.logger = logger
         self.report = report
         random = SeededRandom(seed: environment.randomSeed)
+        let mayBeNew = configuration.bootstrap || !configuration.peers.isEmpty
+        // Opening would leave a directory and its lock behind.
+        guard mayBeNew || Self.mayHoldData(configuration.dataDirectory, environment.disk) else { throw .nothingToDo }
         do {
             dataDirectory = try DataDirectory.open(
                 configuration.dataDirectory, disk: environment.disk,
@@ -43,7 +46,7 @@ final class NodeStarter {
         } catch {
             throw .storage(error)
         }
-        guard dataDirectory.holdsNode || configuration.bootstrap || !configuration.peers.isEmpty else {
+        guard dataDirectory.holdsNode || mayBeNew else {
             dataDirectory.close()
             throw .nothingToDo
         }
@@ -60,6 +63,11 @@ final class NodeStarter {
             dataDirectory.close()
             throw .cannotBind(error)
         }
+    }
+
+    /// True also when the directory cannot be read: opening it reports why.
+    private static func mayHoldData(_ directory: String, _ disk: any Disk) -> Bool {
+        do { return try !disk.list(directory).isEmpty } catch { return error.kind != .notFound }
     }
 
     func abandon() {

@@ -34,10 +34,10 @@ extension TemporalService {
 
     // MARK: - The one namespace
 
-    private var namespace: Temporal.DescribeNamespaceResponse {
+    private func namespace(named name: String) -> Temporal.DescribeNamespaceResponse {
         Temporal.DescribeNamespaceResponse(
             namespaceInfo: Temporal.NamespaceInfo(
-                name: Self.namespace, state: .registered, description: "All workflows of this cluster.",
+                name: name, state: .registered, description: "All workflows of this cluster.",
                 id: node.clusterID,
                 capabilities: Temporal.NamespaceInfo.Capabilities(
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
@@ -59,11 +59,12 @@ extension TemporalService {
         }
         let name = request.id.isEmpty ? request.namespace : request.id
         guard request.id == node.clusterID || check(name, call) else { return }
-        call.respond(namespace)
+        call.respond(namespace(named: namespaceAliases.contains(name) ? name : Self.namespace))
     }
 
     func listNamespaces(_ call: any ServiceCall, _ request: Temporal.ListNamespacesRequest) {
-        call.respond(Temporal.ListNamespacesResponse(namespaces: request.nextPageToken.isEmpty ? [namespace] : []))
+        let names = request.nextPageToken.isEmpty ? [Self.namespace] + namespaceAliases : []
+        call.respond(Temporal.ListNamespacesResponse(namespaces: names.map(namespace(named:))))
     }
 }
 

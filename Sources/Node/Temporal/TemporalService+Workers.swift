@@ -74,6 +74,7 @@ extension TemporalService {
         completion.taskToken = []
         completion.namespace = ""
         for place in completion.commands.indices { completion.commands[place].shortenDurations() }
+        clearNamespaceAliases(in: &completion.commands)
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
         execute(.completeWorkflowTask(command), for: call) { [node, group] result in

@@ -28,7 +28,7 @@ struct TemporalService: TemporalWorkflowServiceHandler {
     /// False: the call has failed.
     func check(_ namespace: String, _ call: any ServiceCall) -> Bool {
         guard require(level: Version.executionsLevel, call) else { return false }
-        if namespace.isEmpty || namespace == Self.namespace { return true }
+        if namespace.isEmpty || namespace == Self.namespace || namespaceAliases.contains(namespace) { return true }
         call.fail(
             GRPCStatus(.notFound, "Namespace \(namespace) is not found."),
             details: StatusDetails(

@@ -1,0 +1,155 @@
+import ArgumentParser
+import FoundationEssentials
+import Logging
+import Raftoral
+import RaftoralClientCommands
+import RaftoralNode
+
+struct DevCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "dev", abstract: "Run a node for development, for workers and clients of Temporal's SDKs.")
+
+    @OptionGroup var options: DevOptions
+
+    func run() throws { try options.run() }
+}
+
+/// Test environments of Temporal's SDKs start their server by this name.
+struct ServerCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "server", abstract: "'server start-dev' is another name for 'dev'.", subcommands: [StartDev.self])
+
+    struct StartDev: ParsableCommand {
+        static let configuration = CommandConfiguration(abstract: "The same as 'raftoral dev'.")
+
+        @OptionGroup var options: DevOptions
+
+        func run() throws { try options.run() }
+    }
+}
+
+/// Raftoral's own flags, and those of `temporal server start-dev`.
+struct DevOptions: ParsableArguments {
+    @Option(
+        name: .shortAndLong, help: "Where to listen: HOST:PORT. Default: 127.0.0.1:7233.", transform: HostPort.argument)
+    var address: HostPort?
+
+    @Option(help: "Only the host of --address.")
+    var ip: String?
+
+    @Option(name: .shortAndLong, help: "Only the port of --address; 0 takes a free one.")
+    var port: UInt16?
+
+    @Option(help: "A folder for the data, with which a later start continues. Default: everything is in memory.")
+    var dataDir: String?
+
+    @Option(
+        name: [.customShort("f"), .long],
+        help: "As --data-dir. If it names a file, the folder is FILE.raftoral beside it.")
+    var dbFilename: String?
+
+    @Option(name: .shortAndLong, help: "Another name for the namespace 'default'. May be repeated.")
+    var namespace: [String] = []
+
+    @Option(help: "A search attribute to register: NAME=TYPE. May be repeated.")
+    var searchAttribute: [String] = []
+
+    @Option(help: "Where to serve metrics, health and state over HTTP/1.1: HOST:PORT.", transform: HostPort.argument)
+    var adminAddress: HostPort?
+
+    @Option(help: "As --admin-address, on the host of --address.")
+    var metricsPort: UInt16?
+
+    @Flag(help: "Serve no Web UI. There is none yet.")
+    var headless = false
+
+    @Option(help: "trace, debug, info, notice, warn, error, critical or never.")
+    var logLevel = "warn"
+
+    @Option(help: "text, pretty (the same) or json. Logs go to standard error.")
+    var logFormat = "text"
+
+    @Argument(parsing: .allUnrecognized, help: .private)
+    var others: [String] = []
+
+    func validate() throws { _ = try (settings(), IneffectiveFlags.notes(for: others)) }
+
+    func run() throws { try ServerProcess.run(try settings()) }
+
+    private func settings() throws -> ServerSettings {
+        if address != nil, ip != nil || port != nil { throw ValidationError("Give --address, or --ip and --port.") }
+        if dataDir != nil, dbFilename != nil { throw ValidationError("Give --data-dir or --db-filename.") }
+        if adminAddress != nil, metricsPort != nil { throw ValidationError("Give --admin-address or --metrics-port.") }
+        guard let format = LogFormat(rawValue: logFormat == "pretty" ? "text" : logFormat) else {
+            throw ValidationError("--log-format is text, pretty or json, not '\(logFormat)'.")
+        }
+        let address = try listenAddress()
+        let folder = folder
+        // The node has no peers, so nobody needs a name by which other machines know this one.
+        var configuration = NodeConfiguration(
+            address: address, dataDirectory: folder ?? "/data", bootstrap: true, hostName: "127.0.0.1")
+        let development = try developmentSettings()
+        configuration.development = development
+        // No other node can take over, so waiting polls are not worth waiting for.
+        configuration.limits.node.shutdownGraceMilliseconds = 250
+        let notes = try IneffectiveFlags.notes(for: others)
+        return ServerSettings(
+            configuration: configuration, isInMemory: folder == nil,
+            adminAddress: adminAddress ?? metricsPort.map { HostPort(host: address.host, port: $0) },
+            logLevel: try level(), logFormat: format,
+            banner: { Self.banner($0.address, folder: folder, aliases: development.namespaces, notes: notes) })
+    }
+
+    private func listenAddress() throws -> HostPort {
+        if let address { return address }
+        // Test environments connect to 127.0.0.1, and the name could resolve to ::1.
+        let host = ip.flatMap { $0 == "localhost" ? nil : $0 } ?? "127.0.0.1"
+        let isBare = host.contains(":") && !host.hasPrefix("[")
+        return try HostPort.argument("\(isBare ? "[\(host)]" : host):\(port ?? 7233)")
+    }
+
+    /// Nil: in memory. Tests often create the file that they name, and a file cannot be a data directory.
+    private var folder: String? {
+        guard let file = dbFilename, !file.isEmpty else { return dataDir }
+        var isDirectory = false
+        let exists = FileManager.default.fileExists(atPath: file, isDirectory: &isDirectory)
+        return exists && !isDirectory ? file + ".raftoral" : file
+    }
+
+    private func level() throws -> Logger.Level {
+        let synonyms: [String: Logger.Level] = ["warn": .warning, "fatal": .critical, "never": .critical]
+        guard let level = synonyms[logLevel] ?? Logger.Level(rawValue: logLevel) else {
+            throw ValidationError(
+                "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(logLevel)'.")
+        }
+        return level
+    }
+
+    private func developmentSettings() throws -> DevelopmentSettings {
+        var settings = DevelopmentSettings(namespaces: namespace)
+        for text in searchAttribute {
+            let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2, settings.addSearchAttribute(parts[0], type: parts[1]) else {
+                let types = DevelopmentSettings.typeNames.joined(separator: ", ")
+                throw ValidationError("--search-attribute is NAME=TYPE, not '\(text)'. The types are \(types).")
+            }
+        }
+        return settings
+    }
+
+    private static func banner(_ address: HostPort, folder: String?, aliases: [String], notes: [String]) -> [String] {
+        let names =
+            aliases.isEmpty ? "" : ", also named \(aliases.joined(separator: ", ")) (all names have the same workflows)"
+        let data = folder ?? "in memory, lost at the end; --data-dir FOLDER keeps it"
+        var lines = [
+            "🎉 Raftoral is running for development", "   Data:      \(data)", "   Namespace: default\(names)",
+            "   Web UI:    none",
+        ]
+        lines += notes.map { "   \($0)" }
+        lines += [
+            "", "   Connect Temporal's SDKs and command line, without TLS:", "     export TEMPORAL_ADDRESS=\(address)",
+            "", "   Press Ctrl+C to shutdown gracefully",
+        ]
+        return lines
+    }
+}

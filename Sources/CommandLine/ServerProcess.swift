@@ -1,0 +1,167 @@
+import ArgumentParser
+import Glibc
+import Logging
+import Raftoral
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralNode
+import RaftoralReactor
+import RaftoralWorkflow
+
+/// How this process runs its node.
+struct ServerSettings {
+    var configuration: NodeConfiguration
+    var isInMemory: Bool
+    var adminAddress: HostPort?
+    var security = SecurityFiles()
+    var logLevel: Logger.Level
+    var logFormat: LogFormat
+    /// Of a node for development: the lines that it prints once it serves, instead of the report of its start.
+    var banner: ((RunningNode) -> [String])?
+}
+
+/// What a node ends with, for whoever starts it again. Documented in docs/commands.md.
+private enum ServerExit: Int32 {
+    case failed = 1
+    /// It is no member any more: starting it again would only end the same way.
+    case removed = 3
+}
+
+/// The life of `raftoral serve` and `raftoral dev`: the node, and the signals that end it.
+final class ServerProcess {
+    private let loop: EventLoop
+    private let settings: ServerSettings
+    private var report = StartReport()
+    private var node: RunningNode?
+    private var exitCode: Int32 = 0
+    private var isStopping = false
+    private var signals: SignalWatch?
+    private var reloads: SignalWatch?
+
+    private init(_ settings: ServerSettings, on loop: EventLoop) {
+        self.settings = settings
+        self.loop = loop
+    }
+
+    /// Returns once the node has ended.
+    static func run(_ settings: ServerSettings) throws {
+        let configuration = settings.configuration
+        let reactor = configuration.limits.reactor
+        DescriptorBudget.raise(to: configuration.limits.wire.connectionCountMax + 2 * reactor.reservedDescriptorCount)
+        try Console.writeInBackground(limits: configuration.limits.telemetry, metrics: configuration.metrics) {
+            [logFormat = settings.logFormat] count in
+            logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
+        }
+        LineLogHandler.install(level: settings.logLevel, format: settings.logFormat)
+        let loop = try EventLoop()
+        let code = ServerProcess(settings, on: loop).run()
+        loop.close()
+        Console.flush()
+        if code != 0 { throw ExitCode(code) }
+    }
+
+    private var isForDevelopment: Bool { settings.banner != nil }
+
+    /// Returns the exit code once the node has ended.
+    private func run() -> Int32 {
+        signals = loop.onSignal([SIGINT, SIGTERM]) { [unowned self] _ in stopGracefully() }
+        // Also without files to read again, and while the node starts: unhandled, it would end the process.
+        reloads = loop.onSignal([SIGHUP]) { [unowned self] _ in reload() }
+        // A background job that writes to its terminal would be stopped by default.
+        signal(SIGTTOU, SIG_IGN)
+        let bound = LoopBound(self, to: loop)
+        loop.start { await bound.value.start() }
+        loop.run()
+        return exitCode
+    }
+
+    private func start() async {
+        let process = LoopBound(self, to: loop)
+        do {
+            let node = try await RunningNode.start(
+                settings.configuration, on: loop, disk: settings.isInMemory ? MemoryDisk() : FileDisk(),
+                adminAddress: settings.adminAddress, security: settings.security,
+                onStop: { process.value.fail($0) },
+                report: { if !process.value.isForDevelopment { process.value.report.print($0) } },
+                onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
+                workflows: { SampleWorkflows.register(in: &$0) })
+            self.node = node
+            try await announce(node)
+            // Once the first answers are out: parsing of flags, joining and recovery are over.
+            _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
+        } catch {
+            await node?.shutdown(grace: .zero)
+            fail(error)
+        }
+    }
+
+    private func announce(_ node: RunningNode) async throws {
+        guard let banner = settings.banner else {
+            let usesTLS = settings.security.tlsCertificate != nil
+            return Logger(label: "raftoral").info(
+                "Temporal SDKs can connect", metadata: ["TEMPORAL_ADDRESS": "\(node.address)", "tls": "\(usesTLS)"])
+        }
+        try await node.call { node throws(GRPCStatus) in try await node.beginDevelopment() }
+        for line in banner(node) { Console.show(line) }
+    }
+
+    private func text(of error: any Error) -> String {
+        guard isForDevelopment, case NodeError.cannotBind(.addressInUse(let address)) = error else { return "\(error)" }
+        return """
+            Cannot bind \(address): the address is in use.
+              • Perhaps another 'raftoral dev' or a Temporal server runs there: stop it, or choose another --port.
+              • 'ss -ltnp' shows who listens.
+            """
+    }
+
+    private func fail(_ error: any Error) {
+        guard !isStopping else { return }
+        switch settings.logFormat {
+        case .text: Console.error("✗ \(text(of: error))")
+        case .json: Console.error(settings.logFormat.line(.critical, text(of: error)))
+        }
+        exitCode = if case NodeError.removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
+        end()
+    }
+
+    private func stopGracefully() {
+        if isStopping { leave(130) }
+        isStopping = true
+        Console.out("🛑 Shutdown signal received, stopping gracefully...")
+        guard let node else {
+            // Still starting: nobody has been promised anything.
+            Console.out("✓ Server stopped")
+            leave(0)
+        }
+        let bound = LoopBound((process: self, node: node), to: loop)
+        let grace = Duration.milliseconds(settings.configuration.limits.node.shutdownGraceMilliseconds)
+        loop.start {
+            await bound.value.node.shutdown(grace: grace)
+            bound.value.process.finish()
+        }
+    }
+
+    private func reload() {
+        if settings.security.isEmpty {
+            Logger(label: "raftoral").notice("SIGHUP: this node has no files of TLS or access to read again")
+        } else {
+            node?.reloadSecurityFiles()
+        }
+    }
+
+    private func leave(_ code: Int32) -> Never {
+        Console.flush()
+        exit(code)
+    }
+
+    private func finish() {
+        Console.out("✓ Server stopped")
+        end()
+    }
+
+    private func end() {
+        signals?.cancel()
+        reloads?.cancel()
+        loop.stop()
+    }
+}

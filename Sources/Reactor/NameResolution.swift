@@ -54,9 +54,17 @@ final class NameResolution: LoopResource {
 
         func ask() {
             guard isWanted.load(ordering: .relaxed) else { return }
-            // A call that waits needs a loop only to count itself in it; the true one belongs to another thread.
-            var unused = uv_loop_t()
-            answer = NameResolution.blocking(&unused, address, flags: 0)
+            // A call that waits needs a loop, too, and the true one belongs to another thread.
+            let own = UnsafeMutablePointer<uv_loop_t>.allocate(capacity: 1)
+            own.initialize(to: uv_loop_t())
+            defer { own.deallocate() }
+            let status = uv_loop_init(own)
+            guard status == 0 else {
+                answer = .failure(ReactorError(operation: "resolve", code: status))
+                return
+            }
+            answer = NameResolution.blocking(own, address, flags: 0)
+            uv_loop_close(own)
         }
     }
 

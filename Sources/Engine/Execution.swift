@@ -70,7 +70,7 @@ public final class Execution {
     }
 
     /// A worker has the workflow task: what happens meanwhile gets its place in the history when the task ends.
-    var isTaskOut: Bool { state.workflowTask.map { $0.startedIndex > 0 } ?? false }
+    var isTaskOut: Bool { state.workflowTask?.startedIndex ?? 0 > 0 }
 
     // MARK: - Events
 

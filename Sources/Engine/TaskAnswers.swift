@@ -45,7 +45,9 @@ extension Execution {
     private var unstoredTaskEvents: [Temporal.HistoryEvent] { state.workflowTask.map(unstoredEvents) ?? [] }
 
     /// With the events that the pending task has without a place in the history.
-    public var visibleEventCount: Int64 { history.count + Int64(unstoredTaskEvents.count) }
+    public var visibleEventCount: Int64 {
+        history.count + (state.workflowTask?.isTransient == true ? 1 : 0) + (isTaskOut ? 1 : 0)
+    }
 
     /// For a worker that has taken the workflow task. Nil: it has ended already.
     /// - Parameter waiting: queries by their ids. Those that do not fit are left for the next task.

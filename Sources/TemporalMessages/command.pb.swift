@@ -21,7 +21,7 @@ extension Temporal {
 }
 
 extension Temporal.Command {
-    public enum Attributes: Equatable, Sendable {
+    public indirect enum Attributes: Equatable, Sendable {
         case scheduleActivityTaskCommandAttributes(Temporal.ScheduleActivityTaskCommandAttributes)
         case startTimerCommandAttributes(Temporal.StartTimerCommandAttributes)
         case completeWorkflowExecutionCommandAttributes(Temporal.CompleteWorkflowExecutionCommandAttributes)

@@ -35,7 +35,7 @@ public enum ActivityOutcome: ProtobufEnum {
 
 /// What the log says about the runs that SDK workers advance. Only inputs: what follows from them is found by applying them.
 /// The time of an entry stands in its envelope.
-public enum ExecutionCommand: ComparedByEncoding {
+public indirect enum ExecutionCommand: ComparedByEncoding {
     case start(ExecutionCommand.Start)
     case signal(ExecutionCommand.Signal)
     case cancel(ExecutionCommand.Cancel)

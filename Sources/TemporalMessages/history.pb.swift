@@ -31,7 +31,7 @@ extension Temporal {
 }
 
 extension Temporal.HistoryEvent {
-    public enum Attributes: Equatable, Sendable {
+    public indirect enum Attributes: Equatable, Sendable {
         case workflowExecutionStartedEventAttributes(Temporal.WorkflowExecutionStartedEventAttributes)
         case workflowExecutionCompletedEventAttributes(Temporal.WorkflowExecutionCompletedEventAttributes)
         case workflowExecutionFailedEventAttributes(Temporal.WorkflowExecutionFailedEventAttributes)

@@ -43,6 +43,8 @@ class Schema:
         self.modules: list[str] = content.pop("modules", [])
         # What whole messages conform to.
         self.protocol: str = content.pop("protocol", "WireMessage")
+        # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
+        self.indirect: list[str] = content.pop("indirect", [])
         self.sections = {name: Section(**section) for name, section in content.items()}
         self.messages = {message.full_name: message for file in files for message in file.messages}
         self.enums = {enum.full_name: enum for file in files for enum in file.enums}

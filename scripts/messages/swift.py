@@ -134,7 +134,8 @@ class Writer:
         return [*lines, "    }", "}"]
 
     def alternatives(self, choice: Choice, name: str, protocols: str, text: str) -> list[str]:
-        lines = [*comment(text), f"public enum {name}: {protocols} {{"]
+        keyword = "indirect enum" if name in self.schema.indirect else "enum"
+        lines = [*comment(text), f"public {keyword} {name}: {protocols} {{"]
         for item in choice.alternatives:
             lines += [*comment(item.field.comment, "    "), f"    case {quoted(item.name)}({item.coding.type})"]
         return [*lines, "}"]

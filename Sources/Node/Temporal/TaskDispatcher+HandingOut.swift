@@ -110,7 +110,7 @@ extension TaskDispatcher {
                 of: machine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? ""))
         case .advance(let advance): keys = workflowTask(of: machine.run(advance.run))
         case .completeWorkflowTask(let completion):
-            keys = completion.request.commands.lazy.compactMap(\.neededQueue).prefix(Self.offerCountMax).map {
+            keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
                 TaskQueueKey(name: $0, kind: .activity)
             }
         default: return []

@@ -303,16 +303,12 @@ extension Execution {
     func advance(activityAt place: Int, _ change: inout Change) -> Bool {
         let activity = activities[place]
         guard let (due, timeout) = activity.nextDeadline, due <= change.now else { return false }
-        guard var timeout else {
+        guard let timeout else {
             activities.modify(place) { $0.isQueued = true }
             change.effects.append(.activityQueued(id.index, scheduledEventID: activity.scheduledEventID))
             return true
         }
         let isExact = change.rules.reportsTimeoutsExactly
-        // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
-        if isExact, timeout != .scheduleToStart, activity.closeDeadlineMilliseconds == due {
-            timeout = .scheduleToClose
-        }
         var failure = Temporal.Failure(
             message: "activity \(timeout.name) timeout", source: "Server",
             failureInfo: .timeoutFailureInfo(
@@ -323,9 +319,13 @@ extension Execution {
             if isExact { kept.failureInfo = .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: timeout)) }
             retryState = retry(activityAt: place, after: kept.encoded(), change)
             if retryState == .inProgress { return true }
-            if retryState == .timeout {
+            // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
+            if retryState == .timeout || isExact && activity.closeDeadlineMilliseconds == due {
                 failure.message =
-                    "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+                    retryState == .timeout
+                    ? "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+                    : "activity ScheduleToClose timeout"
+                retryState = .timeout
                 failure.failureInfo = .timeoutFailureInfo(
                     Temporal.TimeoutFailureInfo(
                         timeoutType: .scheduleToClose, lastHeartbeatDetails: activity.heartbeatDetails))

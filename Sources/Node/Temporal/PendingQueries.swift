@@ -146,7 +146,8 @@ final class PendingQueries {
     private func failWithoutWorker(_ number: UInt64) {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
-        guard run.state.workflowTask?.startedIndex ?? 0 == 0, dispatcher.stickyQueue(of: run) == nil,
+        guard run.state.previousStartedEventID > 0, run.state.workflowTask?.startedIndex ?? 0 == 0,
+            dispatcher.stickyQueue(of: run) == nil,
             !dispatcher.isPolled(dispatcher.normalQueue(of: run), within: Self.workerSilence)
         else { return }
         remove(number)?.call.fail(.failedPrecondition, "no poller seen for task queue recently, worker may be down")

@@ -50,9 +50,11 @@ final class PendingQueries {
 
     func ask(_ call: any ServiceCall, _ asked: Temporal.WorkflowQuery, of run: Execution) {
         guard !call.isCancelled else { return }
+        if let obstacle = node.obstacle(toWaiting: call, beside: queries.count) {
+            return call.fail(obstacle, details: nil)
+        }
         let (query, limits) = (Query(run: run, query: asked.encoded(), call: call), node.limits.node)
-        guard queries.count < limits.pendingResultCountMax,
-            byteCount + query.query.count <= limits.pendingQueryByteCountMax,
+        guard byteCount + query.query.count <= limits.pendingQueryByteCountMax,
             byRun[run.id.index]?.count ?? 0 < limits.pendingQueryCountPerRunMax
         else {
             let reason =

@@ -91,13 +91,18 @@ def test_a_workflow_task_of_4_mib_schedules_its_activities(nodes, role):
 
 
 def test_a_follower_forwards_a_request_of_4_mib(nodes):
-    request = messages.QueryWorkflowRequest(
-        namespace="default", execution={"workflow_id": "nobody"}, query={"query_type": "state"}
+    """The result of a query is too large, and its caller at the leader learns that."""
+    stub = service(nodes["follower"])
+    stub.StartWorkflowExecution(start_request("asked"), timeout=PATIENCE)
+    completion = messages.RespondWorkflowTaskCompletedRequest(namespace="default", task_token=poll(stub, "asked").task_token)
+    stub.RespondWorkflowTaskCompleted(completion, timeout=PATIENCE)
+    query = messages.QueryWorkflowRequest(namespace="default", execution={"workflow_id": "asked"}, query={"query_type": "state"})
+    answer = service(nodes["leader"]).QueryWorkflow.future(query, timeout=PATIENCE)
+    request = messages.RespondQueryTaskCompletedRequest(
+        namespace="default", task_token=poll(stub, "asked").task_token, completed_type="QUERY_RESULT_TYPE_ANSWERED"
     )
-    request.query.query_args.payloads.add(data=b"q" * (LIMIT // 2 - 20))
-    fill(request, request.query.header.fields["header"], LIMIT)
-    refused = failure(lambda: service(nodes["follower"]).QueryWorkflow(request, timeout=PATIENCE))
-    assert refused.code() == grpc.StatusCode.NOT_FOUND, refused.details()
+    stub.RespondQueryTaskCompleted(fill(request, request.query_result.payloads.add(), LIMIT), timeout=PATIENCE)
+    assert answer.code() == grpc.StatusCode.INVALID_ARGUMENT and "exceeds" in answer.details(), answer.details()
 
 
 @pytest.mark.parametrize(

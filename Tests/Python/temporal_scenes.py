@@ -181,6 +181,8 @@ def refused_starts(p):
     p.attempt("StartWorkflowExecution", **p.start_request(retry_policy={"backoff_coefficient": 0.5}))
     p.attempt("StartWorkflowExecution", **p.start_request(search_attributes={"indexed_fields": {"NumA": payload("one")}}))
     p.attempt("StartWorkflowExecution", "Blob data size exceeds limit", **p.start_request(input=payloads("x" * 2_200_000)))
+    too_large = p.start_request(input=payloads("x" * 4_300_000))
+    p.attempt("StartWorkflowExecution", "grpc: received message larger than max", **too_large)
 
 
 @scene

@@ -124,6 +124,9 @@ def test_a_worker_that_shuts_down_has_its_polls_ended_and_gets_no_further_task(p
     assert not leaving.response().task_token and staying.response().task_token
     player.start(workflow_id="next")
     assert not poll("leaving").response().task_token, "a poll that was on its way"
+    versioned = {"task_queue": player.queue, "deployment_options": {"worker_versioning_mode": "WORKER_VERSIONING_MODE_VERSIONED"}}
+    assert isinstance(player.attempt("PollActivityTaskQueue", worker_instance_key="staying", **versioned), Refusal)
+    assert not player.call("PollActivityTaskQueue", worker_instance_key="leaving", **versioned).task_token
 
 
 def test_a_restored_cluster_takes_the_tokens_from_before_its_backup_and_no_later_ones(processes):

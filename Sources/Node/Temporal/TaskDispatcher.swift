@@ -17,8 +17,8 @@ final class TaskDispatcher {
     var watched: Set<TaskQueueKey> = []
     private var sweepAt: Nanoseconds = 0
     private var pollerCount = 0
-    /// Workers that have shut down, and until when their late polls are answered at once.
-    private var endedWorkers: [String: Nanoseconds] = [:]
+    /// Every node knows those that have told it, and the leader all.
+    lazy var endedWorkers = EndedWorkers(limits: node.limits.node)
     /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
@@ -231,8 +231,6 @@ final class TaskDispatcher {
             return reclaim(token, for: poller) { [weak self] in self?.poll(poller, ratePerSecond: ratePerSecond) }
         }
         guard isLeading else { return sendToLeader(poller) }
-        // It was on its way when its worker shut down.
-        if endedWorkers[poller.workerKey] ?? 0 > now { return poller.call.respond([]) }
         guard pollerCount < node.limits.node.pollCountMax else {
             return poller.call.fail(
                 .resourceExhausted,
@@ -321,9 +319,6 @@ final class TaskDispatcher {
     /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so no task is lost on the way to it.
     func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
         guard !workerKey.isEmpty else { return }
-        if endedWorkers.count < node.limits.node.pollCountMax {
-            endedWorkers[workerKey] = now + .milliseconds(node.limits.node.pollMilliseconds) + .seconds(10)
-        }
         for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }
         for queue in keys.compactMap({ queues[$0] }) {
             for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
@@ -348,7 +343,6 @@ final class TaskDispatcher {
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(30)
         queues = queues.filter { !$0.value.isUnused || now <= $0.value.polledAt + Self.pollerMemory }
-        endedWorkers = endedWorkers.filter { $0.value > now }
     }
 
     /// For so long a queue shows a worker that has polled it.

@@ -7,7 +7,7 @@ import RaftoralWorkflow
 
 // What callers learn about calls and requests that a node refuses.
 extension TemporalService {
-    /// After `register(on:)`, of which it replaces one route.
+    /// After `register(on:)`, of which it replaces three routes.
     func registerRefusals(on server: GRPCServer) {
         for call in PublicCall.all {
             guard let feature = call.missingFeature else { continue }
@@ -19,6 +19,23 @@ extension TemporalService {
         server.unary(
             TemporalWorkflowServicePath.respondWorkflowTaskCompleted, Temporal.RespondWorkflowTaskCompletedRequest.self,
             { respondWorkflowTaskCompleted($0, $1) }, refuse: { failWorkflowTask($0, $1, completion: Array($2)) })
+        server.unary(
+            TemporalWorkflowServicePath.pollWorkflowTaskQueue, Temporal.PollWorkflowTaskQueueRequest.self,
+            { pollWorkflowTaskQueue($0, $1) }, refuse: { refusePoll($0, $1, Array($2)) })
+        server.unary(
+            TemporalWorkflowServicePath.pollActivityTaskQueue, Temporal.PollActivityTaskQueueRequest.self,
+            { pollActivityTaskQueue($0, $1) }, refuse: { refusePoll($0, $1, Array($2)) })
+    }
+
+    /// SDKs repeat a refused poll for a minute, and a worker that shuts down waits for that.
+    private func refusePoll(_ call: any ServiceCall, _ refusal: RequestRefusal, _ poll: [UInt8]) {
+        var fields = ProtobufFields(poll[...])
+        while let (number, value) = try? fields.next() {
+            // worker_instance_key, in both kinds of polls.
+            guard number == 8, case .bytes(let key) = value else { continue }
+            if endsPoll(call, of: String(decoding: key, as: UTF8.self)) { return }
+        }
+        call.fail(refusal.status)
     }
 
     /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.

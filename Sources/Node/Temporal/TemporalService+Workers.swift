@@ -12,7 +12,7 @@ extension TemporalService {
 
     func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
         let name = request.taskQueue?.name ?? ""
-        guard accept(unless: Validation.queue(name), call),
+        guard accept(unless: Validation.queue(name), call), !endsPoll(call, of: request.workerInstanceKey),
             let dispatcher = leadingDispatcher(for: call, Path.pollWorkflowTaskQueue, request, in: request.namespace)
         else { return }
         dispatcher.poll(
@@ -23,13 +23,22 @@ extension TemporalService {
 
     func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
         let name = request.taskQueue?.name ?? ""
-        guard accept(unless: Validation.queue(name), call),
+        guard accept(unless: Validation.queue(name), call), !endsPoll(call, of: request.workerInstanceKey),
             let dispatcher = leadingDispatcher(for: call, Path.pollActivityTaskQueue, request, in: request.namespace)
         else { return }
         let poller = Poller(
             call: call, key: TaskQueueKey(name: name, kind: .activity), identity: request.identity,
             workerKey: request.workerInstanceKey, isSticky: false)
         dispatcher.poll(poller, ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
+    }
+
+    /// True: the worker has shut down, and the poll has its answer.
+    func endsPoll(_ call: any ServiceCall, of workerKey: String) -> Bool {
+        guard node.dispatcher?.endedWorkers.contains(workerKey, now: node.environment.clock.now) == true else {
+            return false
+        }
+        call.respond([])
+        return true
     }
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
@@ -42,6 +51,7 @@ extension TemporalService {
     }
 
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
+        node.dispatcher?.endedWorkers.add(request.workerInstanceKey, now: node.environment.clock.now)
         guard let dispatcher = leadingDispatcher(for: call, Path.shutdownWorker, request, in: request.namespace) else {
             return
         }
@@ -51,9 +61,7 @@ extension TemporalService {
         var keys = [sticky]
         if types.contains(.workflow) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .workflow)) }
         if types.contains(.activity) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .activity)) }
-        if Validation.name(request.workerInstanceKey, "WorkerInstanceKey") == nil {
-            dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
-        }
+        dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
         dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
     }

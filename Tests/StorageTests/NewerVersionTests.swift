@@ -31,7 +31,7 @@ final class NewerVersionTests: XCTestCase {
         try StateFixture.write(StateFixture.batch(5), to: store, work)
         store.close()
         try run("PRAGMA user_version = 9", on: StateFixture.path, disk)
-        expectNewer(StateFixture.path, found: 9, known: 4) { _ = try StateFixture.open(disk, work) }
+        expectNewer(StateFixture.path, found: 9, known: 5) { _ = try StateFixture.open(disk, work) }
     }
 
     func test_aBackup() throws {

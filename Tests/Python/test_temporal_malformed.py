@@ -180,3 +180,16 @@ def test_histories_and_lists_stay_readable_after_mutated_requests(call):
     assert 20 < accepted_count < 180
     json_format.MessageToJson(call.poll(name))
     json_format.MessageToJson(call("ListWorkflowExecutions"))
+
+
+@pytest.mark.parametrize("field", ["identity", "worker_instance_key"])
+@pytest.mark.parametrize("method", ["PollWorkflowTaskQueue", "PollActivityTaskQueue", "ShutdownWorker"])
+def test_the_identity_and_key_of_a_worker_have_at_most_1000_bytes(call, method, field):
+    queue = "long" if method == "ShutdownWorker" else {"name": "long"}
+    # After its shutdown, the polls of a worker are answered at once.
+    worker = {"identity": "i" * 1000, "worker_instance_key": "k" * 1000}
+    call("ShutdownWorker", **worker)
+    call(method, task_queue=queue, **worker)
+    worker["worker_instance_key"] = "of a running worker"
+    worker[field] = "x" * 1001
+    assert field in refusal(lambda: call(method, task_queue=queue, **worker))

@@ -4,8 +4,8 @@ import RaftoralTransport
 /// Whether this node is fit to serve: each of its groups has a leader, and the node keeps confirming by linearizable reads
 /// that its state is as new as everything acknowledged anywhere. A node that stays unfit sends its clients away.
 ///
-/// Level-triggered: looks at every tick, and asks again for what got lost. Counts ticks, because the time in which the
-/// loop stood still says nothing about peers and disks.
+/// Checks the groups on every tick, and retries reads that got no answer. Timeouts are counted in ticks, because a blocked
+/// event loop says nothing about the health of peers and disks.
 final class Readiness {
     private struct GroupState {
         /// A read was confirmed, and the group has neither stalled nor been without a leader for long since.

@@ -13,7 +13,7 @@ final class TaskDispatcher {
     private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
     /// Every task that waits, in one queue each.
     private var entries: [QueuedTask: TaskQueue.Entry] = [:]
-    /// The queues that the next tick has to look at: those of single workers with tasks, and those whose tasks could not be proposed.
+    /// Queues to check on the next tick: sticky queues with tasks, and queues in which a task's proposal failed.
     var watched: Set<TaskQueueKey> = []
     private var sweepAt: Nanoseconds = 0
     private var pollerCount = 0
@@ -316,7 +316,7 @@ final class TaskDispatcher {
         }
     }
 
-    /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so no task is lost on the way to it.
+    /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so they are answered now.
     func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
         guard !workerKey.isEmpty else { return }
         for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }

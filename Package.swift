@@ -8,7 +8,7 @@ let strict: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
-/// The import table of docs/architecture.md; `make check` holds the sources to it. Folders carry plain names; targets carry
+/// The import table of docs/internals/architecture.md; `make check` holds the sources to it. Folders carry plain names; targets carry
 /// the prefix, because their names must be unique in the whole package graph of a user.
 func module(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
     .target(
@@ -55,13 +55,13 @@ let package = Package(
     name: "raftoral",
     products: [
         .library(name: "Raftoral", targets: ["Raftoral"]),
-        // Clusters in the process of a test, whose time the test advances, and replays: docs/testing-workflows.md.
+        // Clusters in the process of a test, whose time the test advances, and replays: docs/swift/testing-workflows.md.
         .library(name: "RaftoralTesting", targets: ["RaftoralTesting"]),
         // Spans of swift-distributed-tracing for the steps of workflows.
         .library(name: "RaftoralTracing", targets: ["RaftoralTracing"]),
         // A node as a service of swift-service-lifecycle.
         .library(name: "RaftoralLifecycle", targets: ["RaftoralLifecycle"]),
-        // Whole clusters over virtual time, with crashes and lost messages: docs/simulator.md.
+        // Whole clusters over virtual time, with crashes and lost messages: docs/internals/simulator.md.
         .library(name: "RaftoralSimulator", targets: ["RaftoralSimulator", "Simulator"]),
         .executable(name: "raftoral", targets: ["raftoral"]),
     ],
@@ -162,7 +162,7 @@ let package = Package(
             ]),
         program("raftoral", "Sources/CommandLine", ["Raftoral", "RaftoralClientCommands", arguments, logging] + node),
 
-        // The real node over virtual time, a fake network and fake disks: docs/simulator.md.
+        // The real node over virtual time, a fake network and fake disks: docs/internals/simulator.md.
         module(
             "Simulator",
             [
@@ -178,14 +178,14 @@ let package = Package(
         ),
         program("raftoral-sim", "Sources/SimulatorCommand", ["RaftoralBase", "RaftoralSimulator", arguments]),
 
-        // The programs of docs/embedding.md: `swift run greeter`, `swift run caller HOST:PORT`.
+        // The programs of docs/swift/embedding.md: `swift run greeter`, `swift run caller HOST:PORT`.
         program("greeter", "Examples/Greeter", ["Raftoral"] + node),
         program("caller", "Examples/Caller", ["Raftoral"] + node),
-        // The program of docs/workflows.md: `swift run orders`.
+        // The program of docs/swift/workflows.md: `swift run orders`.
         program("orders", "Examples/Orders", ["Raftoral"] + node),
         // Nodes for Tests/Python/test_order_kills.py.
         program("order-service", "Tests/OrderService", ["Raftoral", "RaftoralTesting"] + node),
-        // The program of docs/simulator.md: `swift run transfers`.
+        // The program of docs/internals/simulator.md: `swift run transfers`.
         program("transfers", "Examples/Transfers", ["RaftoralSimulator"]),
 
         // The core against recorded traces: `swift run raft-conformance [FOLDER]`.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Holds the sources to the import table of docs/architecture.md. SwiftPM's own check misses an undeclared import
+# Holds the sources to the import table of docs/internals/architecture.md. SwiftPM's own check misses an undeclared import
 # that arrives through another dependency, so the sources are scanned as well.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -62,7 +62,7 @@ for module in "${!own[@]}"; do
     found=$(grep -rnE '^(@[_a-zA-Z()]+ )*((public|internal|private|package) )?import ' "Sources/$module" --include='*.swift' \
         | grep -vE "import ((struct|class|enum|func|protocol|var|let|typealias) )?(Raftoral(${own[$module]:--})|${others[$module]:--})(\.|$| )" || true)
     if [ -n "$found" ]; then
-        echo "$module may not import (docs/architecture.md, \"Targets\"):" >&2
+        echo "$module may not import (docs/internals/architecture.md, \"Targets\"):" >&2
         echo "$found" >&2
         failed=1
     fi

@@ -108,7 +108,7 @@ class Sources:
                     if match := re.search(rf"\b(?:{word})\b", plain, re.IGNORECASE):
                         yield f"{path}:{line_of(text, comment.start())}: '{match[0]}': write a standard term, such as '{better}'"
             for match in REPLACED_NAMES.finditer(self.swift.get(path, "")):
-                yield f"{path}:{line_of(match.string, match.start())}: '{match[0]}': name what it is (docs/glossary.md)"
+                yield f"{path}:{line_of(match.string, match.start())}: '{match[0]}': name what it is (docs/reference/glossary.md)"
 
     def public_api(self) -> list[str]:
         names = self.swift.get(Path("Sources/Raftoral/PublicNames.swift"), "")

@@ -1,7 +1,7 @@
 """Writes the table by which a node checks the requests of Temporal's API, as C, to standard output.
 
 Its sources are the public descriptors in the package `temporalio`, the served calls in proto/temporal, and
-proto/temporal/requests.toml. See docs/messages.md.
+proto/temporal/requests.toml. See docs/internals/testing.md.
 """
 
 import ast

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralTransport
 
-/// The files by which a node proves who it is and knows others. All optional; see docs/security.md.
+/// The files by which a node proves who it is and knows others. All optional; see docs/operating/security.md.
 public struct SecurityFiles: Sendable, Equatable {
     public var tlsCertificate: String?
     public var tlsKey: String?

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralTransport
 
-/// What a client command ends with, for scripts. Documented in docs/commands.md.
+/// What a client command ends with, for scripts. Documented in docs/reference/commands.md.
 package enum ClientExit: Int32 {
     /// The workflow did not complete, or the cluster refused.
     case failed = 1
@@ -75,6 +75,6 @@ package struct ClientFailure: Error {
     }
 
     private static let aboutTLS =
-        "'openssl x509 -in FILE -noout -text' shows the contents of a certificate; docs/security.md, 'Messages and their causes', "
+        "'openssl x509 -in FILE -noout -text' shows the contents of a certificate; docs/operating/security.md, 'Messages and their causes', "
         + "has the causes."
 }

@@ -20,7 +20,7 @@ struct ServerSettings {
     var banner: ((RunningNode) -> [String])?
 }
 
-/// What a node ends with, for whoever starts it again. Documented in docs/commands.md.
+/// What a node ends with, for whoever starts it again. Documented in docs/reference/commands.md.
 private enum ServerExit: Int32 {
     case failed = 1
     /// It is no member any more: starting it again would only end the same way.

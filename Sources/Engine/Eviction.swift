@@ -2,7 +2,8 @@ import RaftoralBase
 import RaftoralTemporalMessages
 import RaftoralWorkflow
 
-// The memory of a group: when ended runs leave it, and what a full cluster refuses. docs/sizing.md has the same for operators.
+// The memory of a group: when ended runs leave it, and what a full cluster refuses.
+// docs/operating/operations.md has the same for operators.
 extension ExecutionMachine {
     /// Of the ended runs that one entry evicts, or passes over.
     private static let evictionCountMax = 256

@@ -1,7 +1,8 @@
 import RaftoralBase
 
 /// The time that a cluster goes by, as one node knows it: Unix time that passes like the monotonic clock (the one that goes
-/// on while the machine is suspended), never goes back, and approaches the time of day slowly. docs/decisions/0012-cluster-time.md says why.
+/// on while the machine is suspended), never goes back, and approaches the time of day slowly.
+/// docs/internals/decisions/0012-cluster-time.md says why.
 ///
 /// The leader tells its followers the time with its heartbeats, so that whoever leads next continues it. When no node
 /// knows it, because all have been down, the time of day says for how long.

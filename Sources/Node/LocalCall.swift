@@ -40,7 +40,7 @@ private final class LocalCall<Response: WireMessage>: ServiceCall {
 }
 
 /// What a client can ask of a node, from within its process. To be called on the node's loop. Bounds, statuses and
-/// idempotency are those of the same calls over the wire; see docs/wire.md.
+/// idempotency are those of the same calls over the wire; see docs/reference/wire.md.
 extension Node {
     public func startWorkflow(_ request: StartWorkflowRequest) async throws(GRPCStatus) -> StartWorkflowResponse {
         try await local { WorkflowService(node: self, group: $0).start($1, request) }

@@ -82,7 +82,7 @@ public typealias TraceContext = RaftoralWorkflow.TraceContext
 public typealias Payload = RaftoralWorkflow.Payload
 public typealias RunID = RaftoralBase.RunID
 
-// MARK: - Calls of docs/wire.md
+// MARK: - Calls of docs/reference/wire.md
 
 public typealias WireMessage = RaftoralProtobuf.WireMessage
 public typealias CallKind = RaftoralClusterClient.CallKind

@@ -120,7 +120,7 @@ extension WorkflowClient {
 public enum WorkflowCallError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The run ended without a result.
     case ended(WorkflowStatus, failure: String)
-    /// The call failed; see docs/wire.md for what each code means.
+    /// The call failed; see docs/reference/wire.md for what each code means.
     case call(GRPCStatus)
     /// A value does not fit its type.
     case unreadable(String)

@@ -16,7 +16,7 @@ struct SimulatorCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "raftoral-sim",
         abstract: "Runs whole clusters in virtual time, with faults that follow from a seed.",
-        discussion: "The same seed gives the same events in every process: docs/simulator.md.")
+        discussion: "The same seed gives the same events in every process: docs/internals/simulator.md.")
 
     @Option(help: "The first seed. Default: a random one.")
     var seed: UInt64?

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The log of a node: one sequence of batches for all its groups, in segment files that are filled with zeros ahead of
-/// time, so that a batch costs one write and one fdatasync of data alone. The bytes are in docs/disk-format.md.
+/// time, so that a batch costs one write and one fdatasync of data alone. The bytes are in docs/internals/disk-format.md.
 ///
 /// Confined to one loop; what blocks runs in work items. At most one batch is being written at a time, which is what
 /// makes a torn write possible at the very end of the log only.

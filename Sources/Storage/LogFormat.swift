@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// The bytes of the log, as docs/disk-format.md has them. All integers are little-endian.
+/// The bytes of the log, as docs/internals/disk-format.md has them. All integers are little-endian.
 enum LogFormat {
     static let version: UInt32 = 1
     static let segmentMagic: [UInt8] = Array("RAFTOLOG".utf8)

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The file in which version 0.1.0 keeps the first state of a group. A start moves it into the state store; nothing writes one.
-/// The bytes are in docs/disk-format.md.
+/// The bytes are in docs/internals/disk-format.md.
 package struct SnapshotFile: Equatable {
     var group: GroupID
     var index: LogIndex

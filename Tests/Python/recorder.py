@@ -67,7 +67,7 @@ def result_fields(answer):
 
 
 def log_entries(folder):
-    """The commands of group 1 by index, with their envelopes: docs/disk-format.md."""
+    """The commands of group 1 by index, with their envelopes: docs/internals/disk-format.md."""
     entries = {}
     for segment in sorted(folder.glob("*.log")):
         data, batch = segment.read_bytes(), 64

@@ -1,17 +1,17 @@
-"""docs/commands.md and the program's own help have the same commands, flags and defaults."""
+"""docs/reference/commands.md and the program's own help have the same commands, flags and defaults."""
 
 import re
 
 from reference_data import REPOSITORY
 
-PAGE = (REPOSITORY / "docs/commands.md").read_text()
+PAGE = (REPOSITORY / "docs/reference/commands.md").read_text()
 COMMON = "Flags of all client commands"
 
 
 def documented(heading: str) -> dict[str, str]:
     """The flags of a section's table, each with its default."""
     section = re.search(rf"^##+ {re.escape(heading)}\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL)
-    assert section, f"docs/commands.md has no section '{heading}'"
+    assert section, f"docs/reference/commands.md has no section '{heading}'"
     rows = re.findall(r"^\| (`-.*?`) \| (.*?) ?\| .* \|$", section[1], re.MULTILINE)
     return {flag: default for flags, default in rows for flag in re.findall(r"`(-[^`]+)`", flags)}
 

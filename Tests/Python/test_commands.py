@@ -17,7 +17,7 @@ from nodes import (
     wait_for_voters,
 )
 
-# Documented in docs/commands.md.
+# Documented in docs/reference/commands.md.
 FAILED, NOT_FOUND, UNAVAILABLE, USAGE = 1, 3, 4, 64
 
 

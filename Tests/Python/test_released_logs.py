@@ -27,7 +27,7 @@ def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
 
 
 def test_every_release_has_a_recorded_log():
-    table = (RELEASES.parents[1] / "docs/releases.md").read_text()
+    table = (RELEASES.parents[1] / "docs/operating/upgrading.md").read_text().partition("\n## Releases\n")[2]
     commits = [row.split("`")[1][:7] for row in table.splitlines() if row.startswith("|") and "`" in row]
     assert commits and {f"{commit}/log" for commit in commits} <= set(LOGS)
 

@@ -76,7 +76,7 @@ def test_leader_is_lost(processes):
 
 
 def test_recipes(processes):
-    """The workflows of docs/other-languages.md."""
+    """The workflows of docs/temporal/python.md."""
     node = processes.node("--bootstrap").wait_until_running()
     recipes = launch(processes, "recipes.py", node.address)
     assert recipes.wait() == 0, recipes.err.text
@@ -86,7 +86,7 @@ def test_recipes(processes):
 
 
 def test_workflows_are_found_on_two_servers(processes):
-    """The program of docs/moving-from-temporal.md, while one order is on the old server and one on the new cluster."""
+    """The program of docs/temporal/temporal.md, while one order is on the old server and one on the new cluster."""
     old = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
     new = processes.node("--bootstrap", "--data-dir", "new").wait_until_running()
     for node in (old, new):

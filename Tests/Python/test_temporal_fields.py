@@ -14,7 +14,7 @@ from public_api import PATHS, REPOSITORY, RULES, Caller, encoded, request_table
 
 short_name = request_table.short_name
 FOLDER = REPOSITORY / "proto/temporal"
-ADVICE = 'see docs/temporal.md, "What does not work yet"'
+ADVICE = 'see docs/temporal/temporal.md, "What does not work yet"'
 
 
 @pytest.fixture(scope="module")

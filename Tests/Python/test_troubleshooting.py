@@ -1,4 +1,4 @@
-"""Each symptom of docs/troubleshooting.md, provoked: the line that the document quotes is the line that one sees."""
+"""Each symptom of docs/operating/troubleshooting.md, provoked: the line that the document quotes is the line that one sees."""
 
 import pathlib
 import re
@@ -10,14 +10,14 @@ from nodes import free_port, wait_for
 from test_disks import disks, start  # noqa: F401, fixtures among them
 from test_security import certs, expired, make_certificates, server_flags  # noqa: F401, fixtures among them
 
-DOCUMENT = (pathlib.Path(__file__).resolve().parents[2] / "docs/troubleshooting.md").read_text()
+DOCUMENT = (pathlib.Path(__file__).resolve().parents[2] / "docs/operating/troubleshooting.md").read_text()
 provoked = set()
 
 
 def quoted(heading):
     """The document's box under a heading as a pattern: words in capitals stand for what differs."""
     box = re.search(rf"^### {re.escape(heading)}\n```\n(.*?)\n```$", DOCUMENT, re.M | re.S)
-    assert box, f"docs/troubleshooting.md has no section '{heading}' that begins with a box"
+    assert box, f"docs/operating/troubleshooting.md has no section '{heading}' that begins with a box"
     provoked.add(heading)
     literal = [part if place % 2 else re.escape(part) for place, part in enumerate(re.split(r"\b([A-Z]{2,})\b", box[1]))]
     return re.compile("".join("(.+)" if place % 2 else part for place, part in enumerate(literal)))

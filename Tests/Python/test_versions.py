@@ -30,7 +30,7 @@ def previous(tmp_path):
 
 
 def exchange(nodes, place, version):
-    """As docs/upgrading.md has it: end one node, start the other program on its data, wait until it is not behind."""
+    """As docs/operating/upgrading.md has it: end one node, start the other program on its data, wait until it is not behind."""
     node = nodes[place]
     node.send(signal.SIGTERM)
     assert node.wait() == 0, node.err.text

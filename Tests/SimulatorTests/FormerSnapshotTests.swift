@@ -6,7 +6,7 @@ import XCTest
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralStorage
 
-/// Data directories whose first state is in snapshot files, as docs/disk-format.md describes them.
+/// Data directories whose first state is in snapshot files, as docs/internals/disk-format.md describes them.
 final class FormerSnapshotTests: XCTestCase {
     private let path = "/data/snapshots/1-1.snapshot"
 

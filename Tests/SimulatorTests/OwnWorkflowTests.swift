@@ -5,7 +5,7 @@ import XCTest
 
 /// Workflows and checks that are not the simulator's own.
 final class OwnWorkflowTests: XCTestCase {
-    /// The program of docs/simulator.md, as it is built.
+    /// The program of docs/internals/simulator.md, as it is built.
     func testTheDocumentedProgram() throws {
         let process = Process()
         process.executableURL = Bundle(for: Self.self).bundleURL.appendingPathComponent("transfers")

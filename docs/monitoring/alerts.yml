@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/alerts.md says what to do for each.
+# Alert rules for Prometheus. docs/operating/monitoring.md says what to do for each.
 groups:
   - name: raftoral
     rules:
@@ -8,46 +8,46 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          runbook: docs/alerts.md#raftoralnodedown
+          runbook: docs/operating/monitoring.md#raftoralnodedown
       - alert: RaftoralNotReady
         expr: raftoral_node_ready == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready: /readyz says why"
-          runbook: docs/alerts.md#raftoralnotready
+          runbook: docs/operating/monitoring.md#raftoralnotready
       - alert: RaftoralNoLeader
         expr: max by (job, group) (raftoral_raft_has_leader) == 0
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "group {{ $labels.group }} has no leader: no write is possible"
-          runbook: docs/alerts.md#raftoralnoleader
+          runbook: docs/operating/monitoring.md#raftoralnoleader
       - alert: RaftoralLeaderChangesOften
         expr: max by (job, group) (increase(raftoral_raft_leader_changes_total[10m])) > 5
         labels: {severity: warning}
         annotations:
           summary: "group {{ $labels.group }} has changed its leader {{ $value }} times in 10 minutes"
-          runbook: docs/alerts.md#raftoralleaderchangesoften
+          runbook: docs/operating/monitoring.md#raftoralleaderchangesoften
       - alert: RaftoralFollowerBehind
         expr: raftoral_raft_replication_lag_entries > 5000
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "node {{ $labels.peer }} lacks {{ $value }} entries of group {{ $labels.group }}"
-          runbook: docs/alerts.md#raftoralfollowerbehind
+          runbook: docs/operating/monitoring.md#raftoralfollowerbehind
       - alert: RaftoralImagesFail
         expr: increase(raftoral_images_failed_total[15m]) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} failed to make or to use images of the state {{ $value }} times in 15 minutes"
-          runbook: docs/alerts.md#raftoralimagesfail
+          runbook: docs/operating/monitoring.md#raftoralimagesfail
       - alert: RaftoralDiskFull
         expr: raftoral_disk_full == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write its log: the disk is full"
-          runbook: docs/alerts.md#raftoraldiskfull
+          runbook: docs/operating/monitoring.md#raftoraldiskfull
       - alert: RaftoralSlowDisk
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (rate(raftoral_log_write_seconds_bucket[5m]))) > 0.1
@@ -55,7 +55,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "durable writes of {{ $labels.instance }} take {{ $value }} s (p99)"
-          runbook: docs/alerts.md#raftoralslowdisk
+          runbook: docs/operating/monitoring.md#raftoralslowdisk
       - alert: RaftoralLoopLag
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (rate(raftoral_loop_lag_seconds_bucket[5m]))) > 0.1
@@ -63,7 +63,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the event loop of {{ $labels.instance }} is late by {{ $value }} s (p99)"
-          runbook: docs/alerts.md#raftorallooplag
+          runbook: docs/operating/monitoring.md#raftorallooplag
       - alert: RaftoralOverloaded
         expr: |
           sum by (job, instance) (rate(raftoral_grpc_server_handled_total{code="RESOURCE_EXHAUSTED"}[5m])) > 1
@@ -71,45 +71,45 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value }} calls per second with RESOURCE_EXHAUSTED"
-          runbook: docs/alerts.md#raftoraloverloaded
+          runbook: docs/operating/monitoring.md#raftoraloverloaded
       - alert: RaftoralFailedProposals
         expr: rate(raftoral_proposals_failed_total[5m]) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot tell the outcome of {{ $value }} commands per second"
-          runbook: docs/alerts.md#raftoralfailedproposals
+          runbook: docs/operating/monitoring.md#raftoralfailedproposals
       - alert: RaftoralStateNearlyFull
         expr: raftoral_workflow_state_bytes / raftoral_workflow_state_bytes_max > 0.75
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "group {{ $labels.group }} uses {{ $value | humanizePercentage }} of the memory for runs and variables"
-          runbook: docs/alerts.md#raftoralstatenearlyfull
+          runbook: docs/operating/monitoring.md#raftoralstatenearlyfull
       - alert: RaftoralFloods
         expr: rate(raftoral_wire_floods_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "a caller floods {{ $labels.instance }} with frames that achieve nothing"
-          runbook: docs/alerts.md#raftoralfloods
+          runbook: docs/operating/monitoring.md#raftoralfloods
       - alert: RaftoralFewDescriptors
         expr: process_open_fds{job="raftoral"} / process_max_fds{job="raftoral"} > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its descriptors"
-          runbook: docs/alerts.md#raftoralfewdescriptors
+          runbook: docs/operating/monitoring.md#raftoralfewdescriptors
       - alert: RaftoralCertificateExpires
         expr: raftoral_tls_certificate_expiry_seconds - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          runbook: docs/alerts.md#raftoralcertificateexpires
+          runbook: docs/operating/monitoring.md#raftoralcertificateexpires
       - alert: RaftoralHandshakesFail
         expr: sum by (job, instance) (rate(raftoral_tls_handshakes_total{outcome!="done"}[5m])) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value }} TLS handshakes per second"
-          runbook: docs/alerts.md#raftoralhandshakesfail
+          runbook: docs/operating/monitoring.md#raftoralhandshakesfail

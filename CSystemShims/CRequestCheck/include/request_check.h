@@ -1,4 +1,4 @@
-// Checks the encoded requests of Temporal's API against the public types: docs/messages.md, "The check of requests".
+// Checks the encoded requests of Temporal's API against the public types: docs/internals/testing.md, "The check of requests".
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>

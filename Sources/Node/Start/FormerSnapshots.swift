@@ -6,7 +6,7 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflow
 
-// The data of a `SnapshotFile`: docs/disk-format.md, "Data of a snapshot".
+// The data of a `SnapshotFile`: docs/internals/disk-format.md, "Data of a snapshot".
 extension ReplicatedMachine {
     /// Takes the state of the snapshot, and returns where in the log it is.
     func restore(_ snapshot: Snapshot, of group: GroupID) throws(NodeError) -> StateHead {

@@ -23,7 +23,7 @@ struct PublicCall {
     static let checks: [String: RequestCheck] = all.reduce(into: [:]) { $0[$1.path] = $1.check }
 
     /// Where users learn more about a missing feature.
-    static let advice = #"see docs/temporal.md, "What does not work yet""#
+    static let advice = #"see docs/temporal/temporal.md, "What does not work yet""#
 }
 
 /// Checks an encoded request against its public type, with the fields that the node does not decode. Unchecked, because it

@@ -11,7 +11,8 @@ extension TemporalService {
         if request.versions?.buildIDs.contains(where: { !$0.isEmpty }) == true {
             return call.fail(
                 .unimplemented,
-                "Raftoral has no worker versioning yet, so a task queue has no build ids: see docs/temporal.md")
+                "Raftoral has no worker versioning yet, so a task queue has no build ids: see docs/temporal/temporal.md"
+            )
         }
         let path = TemporalWorkflowServicePath.describeTaskQueue
         guard let dispatcher = leadingDispatcher(for: call, path, request, in: request.namespace) else { return }

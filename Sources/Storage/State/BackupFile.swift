@@ -20,7 +20,7 @@ public struct BackupInfo: Equatable, Sendable {
 }
 
 /// A backup: a SQLite file with the tables of a state store, one more about itself, and views for people.
-/// docs/disk-format.md has the columns.
+/// docs/internals/disk-format.md has the columns.
 public enum BackupFile {
     public static let format: Int64 = 1
     private static let cacheByteCount = 8 << 20

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// The tables of a state store, and how older ones become them. docs/disk-format.md has the columns.
+/// The tables of a state store, and how older ones become them. docs/internals/disk-format.md has the columns.
 enum StateSchema {
     /// The newest that is known. A file has the first one until its machine has settings, the second one until it has a run that
     /// SDK workers advance, the third one until runs of functions are kept like those, and any of these until protocol level 7.

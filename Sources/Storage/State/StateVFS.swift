@@ -3,7 +3,7 @@ import Glibc
 import RaftoralBase
 
 /// SQLite's files over the `Disk` seam. Every page of a database carries a CRC-32C in its last bytes, checked each time
-/// that the page is read: what was damaged is refused with its file and offset. The bytes are in docs/disk-format.md.
+/// that the page is read: what was damaged is refused with its file and offset. The bytes are in docs/internals/disk-format.md.
 ///
 /// One for each open database, used by one thread at a time.
 final class StateVFS {

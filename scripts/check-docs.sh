@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# Links, names of pages, programs and words in documents: scripts/check_docs.py. With --write, programs are put into the documents.
+# The page of limits (scripts/limits_page.py); links, names of pages, programs and words in documents (scripts/check_docs.py).
+# With --write, that page is written, and programs are put into the documents.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-exec python3 scripts/check_docs.py "$@"
+python3 -B scripts/limits_page.py "$@"
+exec python3 -B scripts/check_docs.py "$@"

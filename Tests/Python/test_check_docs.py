@@ -15,9 +15,12 @@ SOUND = {
         "# Manual\n\n## A part of `it`, and more\n"
         "<!-- Examples/Whole.swift -->\n```swift\nimport Raftoral\nrun()\n```\n\n"
         "<!-- part of Examples/Whole.swift -->\n```swift\nrun()\n```\n`whom` is code.\n"
-        "A file has 64 MiB (`fileByteCount`), a pause 2 seconds (`pauseMilliseconds`).\n"
+        "A file has 64 MiB (`fileByteCount`), a pause 2 seconds (`pauseMilliseconds`). See `fileCountMax`.\n"
     ),
-    "Sources/Base/Limits.swift": "    public var fileByteCount: UInt64 = 64 << 20\n    public var pauseMilliseconds = 2_000\n",
+    "Sources/Base/Limits.swift": (
+        "public struct LogLimits {\n    public var fileByteCount: UInt64 = 64 << 20\n    public var pauseMilliseconds = 2_000\n"
+        "    public var fileCountMax = 8\n}\n"
+    ),
     f"{PAGES}/decisions/README.md": "# Decisions\n",
     "Examples/Whole.swift": "import Raftoral\nrun()\n",
     "Sources/Message.swift": f"\"see {PAGES}/manual.md, 'Manual'\" // and {PAGES}/manual.md#manual\n",
@@ -48,6 +51,7 @@ PLANTED = {
     "a part that differs": (f"{PAGES}/manual.md", "\nrun()\n```\n`", "\nwalk()\n```\n`", "Examples/Whole.swift has no such part"),
     "a limit that has changed": ("Sources/Base/Limits.swift", "64 << 20", "32 << 20", "64 MiB is not fileByteCount"),
     "a limit that is gone": ("Sources/Base/Limits.swift", "pauseM", "restM", "there is no limit pauseMilliseconds"),
+    "a limit without a figure that is gone": ("Sources/Base/Limits.swift", "fileCountM", "partCountM", "no limit fileCountMax"),
     "a private word": (f"{PAGES}/manual.md", "`whom`", "whom", f"{PAGES}/manual.md:14: 'whom'"),
 }
 

@@ -75,6 +75,14 @@ def test_leader_is_lost(processes):
     expect_result(processes, starter)
 
 
+def test_the_program_of_the_readme_prints_what_its_session_shows(processes):
+    node = processes.node("--bootstrap").wait_until_running()
+    hello = launch(processes, "hello.py", node.address)
+    assert hello.wait() == 0, hello.err.text
+    session = re.search(r"hello\.py &\n(.*)\n\$ kill .*\n(.*)\n", (REPOSITORY / "README.md").read_text())
+    assert hello.out.text.splitlines() == list(session.groups())
+
+
 def test_recipes(processes):
     """The workflows of docs/temporal/python.md."""
     node = processes.node("--bootstrap").wait_until_running()

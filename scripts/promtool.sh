@@ -8,6 +8,9 @@ if installed=$(command -v promtool); then
     exit
 fi
 tools=$PWD/.build/tools
+# Of two callers one unpacks it, and the other waits.
+exec 9<scripts/promtool.sh
+flock 9
 if [ ! -x "$tools/usr/bin/promtool" ]; then
     fresh=$(mktemp -d)
     trap 'rm -rf "$fresh"' EXIT

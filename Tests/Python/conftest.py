@@ -15,6 +15,7 @@ generated = None
 
 
 def pytest_configure(config):
+    config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # Before any test module imports the generated code.
     from grpc_tools import protoc
@@ -30,6 +31,17 @@ def pytest_configure(config):
         raise pytest.UsageError("protoc refuses proto/*.proto")
     sys.path.insert(0, str(out))
     sys.path.insert(0, str(pathlib.Path(__file__).parent))
+
+
+def pytest_collection_modifyitems(items):
+    """Files with a long test come first, so that no worker begins one when the others are done."""
+    long_files = {item.path for item in items if item.get_closest_marker("long")}
+    items.sort(key=lambda item: item.path not in long_files)
+
+
+def pytest_report_collectionfinish():
+    """The program and the settings, to repeat a run."""
+    return " ".join(f"{name}={value}" for name, value in sorted(os.environ.items()) if name.startswith("RAFTORAL"))
 
 
 def pytest_unconfigure(config):
@@ -78,27 +90,14 @@ def cluster(program, tmp_path_factory):
 
 
 @pytest.fixture(scope="session")
-def long_waits(program, tmp_path_factory):
-    """A future of the commands of `temporal` that wait for more than a minute. They run beside other tests."""
-    from temporal_long_waits import run_in_background
-
-    yield from run_in_background(program, tmp_path_factory.mktemp("long-waits"))
-
-
-@pytest.fixture(scope="session", autouse=True)
-def long_waits_begin_with_the_session(request):
-    if any("long_waits" in test.fixturenames for test in request.session.items):
-        request.getfixturevalue("long_waits")
-
-
-@pytest.fixture(scope="session")
 def go_client(tmp_path_factory):
     """Runs Tests/GoClient with these arguments, which has to find nothing wrong."""
     if not shutil.which("go") or not (GO_PACKAGES / "src/google.golang.org/grpc").exists():
         pytest.skip("Go or its gRPC is missing: run scripts/deps.sh golang-go golang-google-grpc-dev")
-    folder = tmp_path_factory.mktemp("go")
-    client = folder / "client"
-    surroundings = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_PACKAGES), "GOCACHE": str(folder / "cache")}
+    client = tmp_path_factory.mktemp("go") / "client"
+    # One cache for all workers, so that gRPC is compiled once.
+    cache = REPOSITORY / ".build/go-cache"
+    surroundings = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GO_PACKAGES), "GOCACHE": str(cache)}
     sources = sorted((REPOSITORY / "Tests/GoClient").glob("*.go"))
     subprocess.run(["go", "build", "-o", client, *sources], env=surroundings, check=True, timeout=600)
 

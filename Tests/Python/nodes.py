@@ -1,9 +1,11 @@
 """Real nodes: processes of the built program, and typed calls to them."""
 
+import fcntl
 import os
 import resource
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -35,25 +37,34 @@ def wait_for(what, condition, within=PATIENCE):
         time.sleep(0.02)
 
 
-_taken_ports = set()
+# Byte N of this file is locked by the process that has given out port N, until that process ends.
+_port_locks = os.open(f"{tempfile.gettempdir()}/raftoral-test-ports-{os.getuid()}", os.O_WRONLY | os.O_CREAT, 0o600)
+# A process never conflicts with its own locks.
+_seen_ports, _seen_ports_lock = set(), threading.Lock()
 
 
-def free_port():
-    """A port that nobody listens on and that this run has not given out. Outside of the range from which the system
-    takes the local ports of outgoing connections, so that nobody takes it in between."""
-    lowest = int(open("/proc/sys/net/ipv4/ip_local_port_range").read().split()[0])
-    # Runs beside each other, whose ids follow each other, begin far apart.
-    for port in range(max(1024, lowest - 12000) + os.getpid() * 89 % 8000, lowest):
-        if port in _taken_ports:
-            continue
-        # Before the probe, during which another thread may ask.
-        _taken_ports.add(port)
+def _reserve(port):
+    if port in _seen_ports:
+        return False
+    _seen_ports.add(port)
+    try:
+        fcntl.lockf(_port_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
         with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        return port
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        return False
+    return True
+
+
+def free_port(count=1):
+    """The first of `count` consecutive ports that nobody listens on and that no running test process has given out. They lie
+    below the range from which the system takes the local ports of outgoing connections, so nobody takes them in between."""
+    lowest = int(open("/proc/sys/net/ipv4/ip_local_port_range").read().split()[0])
+    with _seen_ports_lock:
+        # Processes begin far apart, so that a new one rarely gets the ports of one that has just ended.
+        for port in range(max(1024, lowest - 12000) + os.getpid() * 89 % 8000, lowest - count):
+            if all(_reserve(port + offset) for offset in range(count)):
+                return port
     raise AssertionError("no free port")
 
 

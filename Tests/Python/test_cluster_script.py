@@ -25,7 +25,7 @@ def test_start_failover_stop(program, tmp_path):
 
     assert script("failover") == (1, "", "cluster: no cluster runs here: start one with 'make cluster'\n")
     assert script("stop") == (0, "no cluster runs here\n", "")
-    first = max(free_port() for _ in range(3)) - 2
+    first = free_port(count=3)
     code, out, err = target("cluster", f"PORT={first}")
     try:
         assert code == 0, out + err
@@ -46,9 +46,10 @@ def test_start_failover_stop(program, tmp_path):
 
 def test_start_that_fails_leaves_nothing(program, tmp_path, processes):
     environment = os.environ | {"RAFTORAL": str(program), "RAFTORAL_CLUSTER": str(tmp_path / "cluster")}
-    taken = processes.node("--bootstrap").wait_until_running()
+    first = free_port(count=3)
+    processes.node("--bootstrap", port=first + 1).wait_until_running()
     done = subprocess.run(
-        [REPOSITORY / "scripts/cluster.sh", "start", "3", str(taken.port - 1)],
+        [REPOSITORY / "scripts/cluster.sh", "start", "3", str(first)],
         capture_output=True, text=True, env=environment, timeout=600,
     )
     assert done.returncode == 1 and "the address is in use" in done.stderr

@@ -117,6 +117,7 @@ class Load:
             thread.join()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", ROUNDS)
 def test_kills(processes, capsys, count):
     rounds = ROUNDS[count]

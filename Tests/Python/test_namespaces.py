@@ -95,6 +95,7 @@ class RemoteLoad:
         wait_for(f"20 workflows are taken {what}", lambda: self.count >= goal, within=PATIENCE)
 
 
+@pytest.mark.long
 def test_compose_and_partitions(cluster, capsys):
     seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32)))
     chance = random.Random(seed)
@@ -104,6 +105,8 @@ def test_compose_and_partitions(cluster, capsys):
         with capsys.disabled():
             print(text, end="", flush=True)
 
+    # What `say` prints is lost in a worker process. This line appears in the report of a failure.
+    print(f"RAFTORAL_SEED={seed}")
     say(f"\nthree namespaces, seed {seed}: ")
     began = time.monotonic()
     # All at once, in any order, as compose does.

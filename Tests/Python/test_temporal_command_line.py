@@ -5,7 +5,6 @@ import json
 
 import pytest
 from nodes import Processes, wait_for
-from temporal_long_waits import SECONDS
 from temporal_program import launch, output, worker
 
 
@@ -98,12 +97,3 @@ def test_the_backlog_of_a_task_queue_is_described(temporal):
     temporal.start("waiting", queue="backlog")
     described = temporal.json("task-queue describe --task-queue backlog --task-queue-type workflow")
     assert [stats["approximateBacklogCount"] for stats in described["stats"]] == [1]
-
-
-@pytest.mark.parametrize(
-    "name", ["execute at a follower", "execute at the other follower", "execute through a balancer", "result", "show --follow"]
-)
-def test_a_command_waits_for_a_long_workflow_while_the_leader_is_killed(long_waits, name):
-    printed = output(long_waits.result()[name])
-    assert "COMPLETED" in printed
-    assert f'"slept/{SECONDS}"' in printed

@@ -1,7 +1,6 @@
 """Commands of `temporal` that wait for workflows on three nodes, for longer than a long poll of 20 s, while the leader is killed."""
 
-from concurrent.futures import ThreadPoolExecutor
-
+import pytest
 from nodes import Processes, leader_and_followers
 from temporal_program import launch, output, worker
 
@@ -38,19 +37,20 @@ def run(processes):
     return commands
 
 
-def run_in_background(program, directory):
-    """The body of a fixture. The nodes stop as soon as the commands have ended."""
-    processes = Processes(program, directory)
+@pytest.fixture(scope="module")
+def commands(program, tmp_path_factory):
+    processes = Processes(program, tmp_path_factory.mktemp("long-waits"))
+    try:
+        return run(processes)
+    finally:
+        processes.end_all()
 
-    def run_and_stop():
-        try:
-            return run(processes)
-        finally:
-            processes.end_all()
 
-    with ThreadPoolExecutor(1) as executor:
-        future = executor.submit(run_and_stop)
-        yield future
-        # The session ends early: this ends the waits.
-        for started in list(processes.started):
-            started.process.kill()
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "name", ["execute at a follower", "execute at the other follower", "execute through a balancer", "result", "show --follow"]
+)
+def test_a_command_waits_for_a_long_workflow_while_the_leader_is_killed(commands, name):
+    printed = output(commands[name])
+    assert "COMPLETED" in printed
+    assert f'"slept/{SECONDS}"' in printed

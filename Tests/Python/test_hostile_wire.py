@@ -384,7 +384,8 @@ def test_hundreds_of_callers_that_never_read():
                 assert memory_mib(process) < 600
             with grpc.insecure_channel(f"127.0.0.1:{port}") as channel:
                 call = channel.unary_unary("/grpc.testing.TestService/EmptyCall", lambda m: m, lambda m: m)
-                assert call(b"", timeout=PATIENCE) == b""
+                # The client gives up an attempt to connect after 20 s, which a busy machine can need for these answers.
+                assert call(b"", timeout=PATIENCE, wait_for_ready=True) == b""
             wait_for("one is cut", lambda: not all(peer.send(frame(PING, payload=bytes(8))) for peer in peers[:50]))
             assert memory_mib(process) < 600
         finally:

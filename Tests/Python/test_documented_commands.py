@@ -17,15 +17,20 @@ MAKEFILE = (REPOSITORY / "Makefile").read_text()
 SMALLEST = {
     "simulate": ["COUNT=1", "SEED=1"],
     "simulate-speed": ["SECONDS=5"],
-    "test-raft-conformance": [],
-    "kills": ["ROUNDS=1", "SEED=1"],
-    "churn": ["ROUNDS=1", "SEED=1"],
-    "kills-temporal": ["ORDERS=10", "KILLS=1"],
-    "polls-temporal": ["POLLS=200"],
-    "kills-orders": ["ORDERS=12", "KILLS=1"],
 }
-# Covered by `make test` itself, by test_cluster_script.py and by test_what_the_blocks_show; the rest run no program of ours.
-ELSEWHERE = {"test", "check", "build", "fuzz", "cluster", "failover", "cluster-stop", "certs"}
+# Targets that run a file of this folder for longer, with the setting that each variable of `make` becomes.
+LONGER = {
+    "kills": ("test_kill_nine.py", {"ROUNDS": "RAFTORAL_KILL_ROUNDS", "SEED": "RAFTORAL_SEED"}),
+    "churn": ("test_membership_churn.py", {"ROUNDS": "RAFTORAL_CHURN_ROUNDS", "SEED": "RAFTORAL_CHURN_SEED"}),
+    "kills-temporal": ("test_temporal_kills.py", {"ORDERS": "RAFTORAL_TEMPORAL_ORDERS", "KILLS": "RAFTORAL_TEMPORAL_KILLS"}),
+    "polls-temporal": ("test_temporal_polls.py", {"POLLS": "RAFTORAL_TEMPORAL_POLLS"}),
+    "kills-orders": ("test_order_kills.py", {"ORDERS": "RAFTORAL_ORDERS", "KILLS": "RAFTORAL_ORDER_KILLS"}),
+}
+# Covered by `make test` itself, by test_cluster_script.py, by test_contributor_loop.py and by tests below; the rest run no
+# program of ours.
+ELSEWHERE = {
+    "test", "quick", "check", "build", "fuzz", "test-raft-conformance", "cluster", "failover", "cluster-stop", "certs",
+}
 NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference"}
 
 
@@ -35,11 +40,32 @@ def test_smallest_form(program, target):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.parametrize("target", LONGER)
+def test_a_target_selects_its_tests_and_passes_its_settings(program, target):
+    """The tests themselves run once, in their own files."""
+    file, settings = LONGER[target]
+    values = {variable: 101 + place for place, variable in enumerate(settings)}
+    words = [f"{variable}={value}" for variable, value in values.items()]
+    done = make(program, target, *words, PYTEST_ADDOPTS="--collect-only", RAFTORAL="")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert set(re.findall(r"(\w+\.py)::", done.stdout)) == {file}
+    assert f"RAFTORAL={program.parent}/raftoral" in done.stdout.split()
+    for variable, setting in settings.items():
+        assert f"{setting}={values[variable]}" in done.stdout.split()
+        assert f'"{setting}"' in (REPOSITORY / "Tests/Python" / file).read_text()
+
+
+def test_the_raft_traces_of_this_repository_pass_without_the_reference_data(program, tmp_path):
+    done = make(program, "test-raft-conformance", RAFT_TESTDATA=str(tmp_path / "none"), RAFTORAL_TESTDATA_REQUIRED="")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "Tests/RaftTests/Traces:" in done.stdout and "skipped: recorded Raft traces" in done.stderr
+
+
 def test_every_target_is_covered():
     targets = set(re.findall(r"^([a-z-]+):.*## ", MAKEFILE, re.MULTILINE))
     script = (REPOSITORY / "scripts/release-check.sh").read_text()
     released = set(re.findall(r"make ([a-z][a-z-]*)", script))
-    assert targets - set(SMALLEST) - ELSEWHERE - NO_PROGRAM - released == {"release-check"}
+    assert targets - set(SMALLEST) - set(LONGER) - ELSEWHERE - NO_PROGRAM - released == {"release-check"}
     for document in DOCUMENTS:
         named = re.findall(r"(?:`|^)(?:\w+ -\w+ \d+ )?make ([a-z][a-z-]*)[^`\n]*(?:`|$)", document.read_text(), re.MULTILINE)
         assert set(named) - {"it"} <= targets, document

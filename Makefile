@@ -22,7 +22,7 @@ SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: fuzz public-api
+.PHONY: fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-workflows kills-temporal kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist certs reference clean
 
@@ -49,8 +49,11 @@ cluster-stop: ## stop the local cluster and delete its data
 failover: build ## kill the leader of the local cluster in the middle of a workflow
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh failover
 
-test: deps check ## all tests that must pass before a commit
-	@scripts/test.sh
+test: deps ## all tests that must pass before a commit; PARTS="xctest python" runs some
+	@scripts/test.sh $(PARTS)
+
+quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
+	@scripts/quick.sh '$(MODULE)' '$(value FILTER)'
 
 bench-workflows: build ## workflows, compared with Temporal's server and DBOS
 	@scripts/deps.sh gcc libnghttp2-dev nghttp2-client util-linux

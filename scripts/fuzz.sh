@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Fuzzes what bytes from outside reach, each target for SECONDS_EACH (default 60). Arguments: targets; default all.
 # What was found lies in .build/fuzz-findings; the corpus of interesting inputs, kept between runs, beside it.
-# With RUNS_EACH and SEED: that many inputs, from no corpus, the same ones each time. With BUILD_ONLY it ends after the build.
+# With RUNS_EACH and SEED: that many inputs, from no corpus, the same ones each time.
+# An input that takes HANG_SECONDS (default 60) is a finding.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 targets=("$@")
@@ -10,7 +11,6 @@ targets=("$@")
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
 scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
-[ -z "${BUILD_ONLY:-}" ] || exit 0
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)
 mkdir -p .build/fuzz-findings
 if [ -n "${RUNS_EACH:-}" ]; then
@@ -18,6 +18,8 @@ if [ -n "${RUNS_EACH:-}" ]; then
 else
     bound=(-max_total_time="${SECONDS_EACH:-60}")
 fi
+# libFuzzer handles SIGINT itself, so the shell would continue with the next target.
+trap 'exit 130' INT
 failed=0
 for target in "${targets[@]}"; do
     log=.build/fuzz-findings/$target.log corpus=()
@@ -26,7 +28,7 @@ for target in "${targets[@]}"; do
         mkdir -p "${corpus[@]}"
     fi
     if RAFTORAL_FUZZ_TARGET=$target ASAN_OPTIONS=detect_leaks=0 "$program" "${corpus[@]}" "${bound[@]}" \
-        -max_len=4096 -timeout=60 -rss_limit_mb=2048 -artifact_prefix=.build/fuzz-findings/"$target"- >"$log" 2>&1; then
+        -max_len=4096 -timeout="${HANG_SECONDS:-60}" -rss_limit_mb=2048 -artifact_prefix=.build/fuzz-findings/"$target"- >"$log" 2>&1; then
         echo "fuzz $target: $(grep -E '^Done ' "$log" || tail -n 1 "$log")"
     else
         echo "fuzz $target: FAILED, see $log" >&2

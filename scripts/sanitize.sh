@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.." || exit
 kind=${1:?usage: $0 address|thread [TARGET…]}
 shift
 targets=("$@")
-((${#targets[@]})) || targets=(Base Telemetry Raft Workflow Engine Transport Messages Storage Reactor Node Raftoral Testing Tracing Lifecycle Simulator)
+((${#targets[@]})) || mapfile -t targets < <(scripts/test-modules.sh)
 # The program that prints backtraces hangs when it is started by a sanitized one.
 export SWIFT_BACKTRACE=enable=no
 # XCTest itself leaks.

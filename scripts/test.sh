@@ -1,25 +1,62 @@
 #!/usr/bin/env bash
-# Builds once and runs every test: XCTest, the Raft traces, the Python tests against the built program, the simulator, the fuzz
-# targets.
+# Runs `make check`, builds once and runs every test: XCTest, the Raft traces, the Python tests against the built program, the
+# simulator, the fuzz targets. Arguments: some of these parts.
 # Each runner's own closing lines go to the terminal; a table of the parts follows. Fails if any part fails.
+#
+# Tests with real clocks run in the foreground, one part after the other. Parts that only compute run in the background with
+# a low priority, so they take the processor time that the others leave.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 
-jobs=$(nproc)
+all=(check xctest conformance python simulator fuzz)
+parts=("$@")
+(($#)) || parts=("${all[@]}")
+for name in "${parts[@]}"; do
+    [[ " ${all[*]} " == *" $name "* ]] || { echo "test: there is no part '$name'. The parts are: ${all[*]}" >&2; exit 64; }
+done
+wanted() { [[ " ${parts[*]} " =~ \ ($1)\  ]]; }
+
 . scripts/parts.sh
+# Variables of the `make` that runs this are not for those that it runs.
+unset MAKEFLAGS MAKEOVERRIDES MFLAGS PARTS
+cores=$(nproc)
+part_logs=.build/test-logs
+rm -rf "$part_logs"
+mkdir -p "$part_logs"
 
-build() { scripts/swift-build.sh --build-tests -j "$jobs"; }
+# Optimized libraries take longer to build, and the tests repay that several times. Assertions and overflow checks stay on.
+# The build has its own folder, so that it and `swift build` do not undo each other.
+swift_options=(--scratch-path .build/test -debug-info-format "${DEBUG_INFO:-none}")
+bin=$PWD/.build/test/debug
 
-xctest() { swift test --skip-build; }
+# Before parts run beside each other: apt and SwiftPM each allow one writer.
+packages() {
+    # Machines in network namespaces, with links that can be cut; the official client of Go.
+    scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev &&
+        RAFTORAL_OPTIMIZE=1 swift package --scratch-path .build/test resolve
+}
+
+build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
+
+xctest() {
+    local program=$bin/raftoralPackageTests.xctest code=0 module
+    for module in $(scripts/test-modules.sh); do
+        [ -d "$bin/${module}Tests.build" ] ||
+            { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
+    done
+    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" || code=1
+    "$program" --testing-library swift-testing || code=1
+    return "$code"
+}
 
 conformance() { scripts/conformance.sh "$bin/raft-conformance"; }
 
+# These tests mostly wait, so more workers than cores pay. The tests of one file stay together: they share nodes.
 python_tests() {
     local python
-    # Machines in network namespaces, with links that can be cut; the official client of Go.
-    scripts/deps.sh iproute2 nftables golang-go golang-google-grpc-dev || return 1
     python=$(scripts/venv.sh) || return 1
-    RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q
+    RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
+        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder
 }
 
 # Other seeds for each change, drawn from what is tested: whoever tests the same sources gets the same ones, so that a rare
@@ -31,31 +68,36 @@ first_seed() {
     echo $((16#${content:0:10}))
 }
 
-simulator() { "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(first_seed)}" --count "${SIMULATOR_SEEDS:-36}"; }
+simulator() { nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(first_seed)}" --count "${SIMULATOR_SEEDS:-36}"; }
 
 # The same inputs for the same sources, like the seeds; `make fuzz` is the hunt.
+# With its low priority the fuzzer may wait long for a core, so only an input that takes 10 minutes counts as a hang.
 fuzz() {
     local runs=${FUZZ_RUNS:-20000} seed
-    wait "$fuzz_build"
     seed=$(($(first_seed) % 4294967295 + 1))
     echo "$runs inputs for each target, seed $seed"
-    RUNS_EACH=$runs SEED=$seed scripts/fuzz.sh
+    RUNS_EACH=$runs SEED=$seed HANG_SECONDS=600 nice -n 19 scripts/fuzz.sh
 }
 
-part build build
-if ((failed)); then
+stop_after_failure() {
+    ((failed)) || return 0
     table
     exit 1
-fi
-bin=$(swift build --show-bin-path)
-part xctest xctest
-part conformance conformance
-# The fuzz targets need a build of their own. It takes the processor time that the Python tests leave: they mostly wait.
-BUILD_ONLY=1 nice -n 19 scripts/fuzz.sh >/dev/null 2>&1 &
-fuzz_build=$!
-part python python_tests
-part simulator simulator
-part fuzz fuzz
-table
+}
+
+part packages packages
+stop_after_failure
+! wanted fuzz || start_part fuzz fuzz
+! wanted check || part check make --no-print-directory check
+stop_after_failure
+! wanted 'xctest|conformance|python|simulator' || part build build
+stop_after_failure
+! wanted simulator || start_part simulator simulator
+! wanted xctest || part xctest xctest
+! wanted conformance || part conformance conformance
+! wanted python || part python python_tests
+! wanted simulator || finish_part simulator
+! wanted fuzz || finish_part fuzz
 scripts/reference-data.sh || (($? == 1)) || failed=1
+table
 exit "$failed"

@@ -56,7 +56,7 @@ python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
     RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
-        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder
+        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 }
 
 # Other seeds for each change, drawn from what is tested: whoever tests the same sources gets the same ones, so that a rare

@@ -38,13 +38,14 @@ def result(node, run_id):
 class Load:
     """Puts into a few variables, one after the other, and remembers what was acknowledged."""
 
-    def __init__(self, nodes):
+    def __init__(self, nodes, after=0):
+        self._after = after
         self.nodes, self.acknowledged, self.tried, self._ends = nodes, {}, {}, threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
         self._thread.start()
 
     def _run(self):
-        number = 0
+        number = self._after
         while not self._ends.is_set():
             number += 1
             key = f"load-{number % 7}"
@@ -56,7 +57,7 @@ class Load:
                 pass
 
     def wait_for(self, count):
-        wait_for("the load goes on", lambda: sum(self.acknowledged.values()) > count)
+        wait_for("the load goes on", lambda: sum(n - self._after for n in list(self.acknowledged.values())) > count)
 
     def end(self):
         self._ends.set()
@@ -128,7 +129,8 @@ def test_three_to_one_to_five_under_load(processes):
     for run in running:
         assert f'"result":{fibonacci(40)}' in result(one, run)
 
-    load = Load([one])
+    # New numbers: a put with a number of the first load has its request id, so it would change nothing.
+    load = Load([one], after=max(load.tried.values()))
     rows = backup(processes, load, one, "two.sqlite")
     load.end()
     one.end()

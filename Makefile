@@ -132,9 +132,9 @@ bench-durability: build ## a start with a million ended runs, and a follower tha
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/durability.py
 
 check: deps ## import directions, dead files, words, public API, formatting, forbidden calls, generated code, documents, scripts
-	@scripts/check-imports.sh
+	@python3 scripts/check_imports.py
 	@python3 -B scripts/check_sources.py
-	@swift format lint --strict --recursive Sources Tests Examples Package.swift
+	@swift format lint --strict --recursive Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift
 	@scripts/generate-proto.sh --check
 	@scripts/check-docs.sh
 	@scripts/check-scripts.sh
@@ -144,14 +144,14 @@ public-api: ## write the list of public declarations, docs/public-api.txt
 	@python3 -B scripts/check_sources.py --write
 
 format: ## format all Swift sources
-	@swift format --in-place --recursive Sources Tests Examples Package.swift
+	@swift format --in-place --recursive Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift
 
 proto: deps ## generate code from proto/
 	@scripts/generate-proto.sh
 
 reference: deps ## the reference of the Swift API, as web pages in .build/reference
 	@RAFTORAL_REFERENCE=1 swift package --scratch-path .build/reference-build --allow-writing-to-directory .build/reference \
-		generate-documentation --target Raftoral --target RaftoralWorkflow --target RaftoralAccess --enable-experimental-combined-documentation \
+		generate-documentation --target Raftoral --target RaftoralRuntime --target RaftoralModel --target RaftoralAccess --enable-experimental-combined-documentation \
 		--output-path .build/reference --transform-for-static-hosting --disable-parameters-and-returns-validation
 	@echo "see them by: python3 -m http.server -d .build/reference, at /documentation"
 

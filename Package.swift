@@ -1,6 +1,89 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
+/// The import rules: each folder of Sources, and what its files may import. `make check` holds the sources to this table. Every
+/// module may also import Base and Telemetry. docs/internals/architecture.md says what the modules are for.
+let imports: KeyValuePairs = [
+    "Base": "Glibc",
+    "Telemetry": "Logging Synchronization",
+    "Raft": "DequeModule",
+    "Storage": "Raft CSQLite CChecksum Glibc",
+    "StorageTesting": "Storage",
+    "Transport": "CNGHTTP2 COpenSSLShims CZlib DequeModule Glibc",
+    "Reactor": "CUV CUVShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
+    "Protobuf": "CProtobuf Glibc",
+    "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
+    "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
+    "Access": "Transport Messages",
+    "ClusterClient": "Transport Protobuf Messages",
+    "Router": "Transport Protobuf Messages Access",
+    "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
+    "Model": "Messages",
+    "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
+    "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
+    "Workflows":
+        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
+    "Features": "Storage Transport Protobuf Messages TemporalMessages Engine Router Cluster Workflows",
+    "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
+    "Node":
+        "Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging",
+    "Raftoral":
+        "Raft Storage Transport Protobuf Messages Access ClusterClient Cluster Model Runtime Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+    "Testing": "Storage Reactor Cluster Raftoral Logging",
+    "Tracing": "Runtime swift-distributed-tracing",
+    "Lifecycle": "Raftoral ServiceLifecycle",
+    "ClientCommands":
+        "Storage Transport Protobuf Messages Access ClusterClient Reactor ArgumentParser FoundationEssentials Glibc",
+    "CommandLine":
+        "Storage Messages Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc",
+    "Simulator":
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages ClusterClient Cluster Model Runtime Engine Node Logging DequeModule HeapModule Foundation Glibc",
+    "SimulatorName": "Simulator",
+    "SimulatorCommand": "Simulator ArgumentParser Foundation",
+]
+
+/// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
+let tests: KeyValuePairs = [
+    "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
+    "Reactor": "",
+    "Messages": "TestMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages", "Cluster": "", "Engine": "",
+    "Runtime": "Engine",
+    "Workflows": "Reactor", "Features": "", "Legacy": "Features StorageTesting", "Raftoral": "", "Testing": "",
+    "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
+]
+
+let libraries: [String: Target.Dependency] = [
+    "ArgumentParser": .product(name: "ArgumentParser", package: "swift-argument-parser"),
+    "CoreMetrics": .product(name: "CoreMetrics", package: "swift-metrics"),
+    "DequeModule": .product(name: "DequeModule", package: "swift-collections"),
+    "HeapModule": .product(name: "HeapModule", package: "swift-collections"),
+    "InMemoryTracing": .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
+    "Logging": .product(name: "Logging", package: "swift-log"),
+    "ServiceLifecycle": .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+    "swift-distributed-tracing": .product(name: "Tracing", package: "swift-distributed-tracing"),
+]
+let toolchain: Set = ["Dispatch", "Foundation", "FoundationEssentials", "Glibc", "Synchronization"]
+
+/// The name of a target must be unique in the whole package graph of a user, so that of a module has a prefix.
+func targetName(_ module: String) -> String {
+    module == "Raftoral" || module.first?.isLowercase == true ? module : "Raftoral" + module
+}
+
+func moduleName(_ folder: String) -> String { String(folder.split(separator: "/").last ?? "") }
+
+/// The modules and all below them. SwiftPM compiles a module again only when a direct dependency has changed, but Swift uses the
+/// layout of types from all of them.
+func dependencies(_ modules: String) -> [Target.Dependency] {
+    var names = modules.split(separator: " ").map(String.init)
+    var next = 0
+    while next < names.count {
+        let below = imports.first { moduleName($0.key) == names[next] }?.value.split(separator: " ") ?? []
+        names += below.map(String.init).filter { !names.contains($0) }
+        next += 1
+    }
+    return Set(names).subtracting(toolchain).sorted().map { libraries[$0] ?? .target(name: targetName($0)) }
+}
+
 let strict: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .enableUpcomingFeature("ExistentialAny"),
@@ -8,48 +91,38 @@ let strict: [SwiftSetting] = [
     .treatAllWarnings(as: .error),
 ]
 
-/// The import table of docs/internals/architecture.md; `make check` holds the sources to it. Folders carry plain names; targets carry
-/// the prefix, because their names must be unique in the whole package graph of a user.
-func module(_ folder: String, _ dependencies: [Target.Dependency]) -> Target {
-    .target(
-        name: "Raftoral" + folder, dependencies: dependencies, path: "Sources/\(folder)", swiftSettings: strict)
+func program(_ name: String, _ path: String, _ modules: String) -> Target {
+    .executableTarget(
+        name: name, dependencies: dependencies("Base Telemetry " + modules), path: path, swiftSettings: strict)
 }
 
-/// A library that is written in C, or headers of one that is installed.
-func shims(_ folder: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: "Raftoral" + folder, dependencies: dependencies, path: "CSystemShims/\(folder)")
+func module(_ folder: String, _ allowed: String) -> Target {
+    let path = "Sources/" + folder
+    if let name = ["CommandLine": "raftoral", "SimulatorCommand": "raftoral-sim"][folder] {
+        return program(name, path, allowed)
+    }
+    let common = ["Base": "", "Telemetry": "Base "][folder] ?? "Base Telemetry "
+    // `Simulator` is the name that the simulator had in release 0.1.0.
+    let name = folder == "SimulatorName" ? "Simulator" : targetName(moduleName(folder))
+    return .target(name: name, dependencies: dependencies(common + allowed), path: path, swiftSettings: strict)
 }
 
+func test(_ module: String, _ others: String) -> Target {
+    .testTarget(
+        name: module + "Tests", dependencies: dependencies("Base Telemetry \(module) \(others)"),
+        path: "Tests/\(module)Tests", exclude: module == "Raft" ? ["Traces"] : [], swiftSettings: strict)
+}
+
+/// A library that is written in C.
+func shims(_ path: String, _ modules: String = "") -> Target {
+    .target(name: targetName(moduleName(path)), dependencies: dependencies(modules), path: path)
+}
+
+/// The headers of a library that is installed.
 func library(_ folder: String, pkgConfig: String, debian package: String) -> Target {
     .systemLibrary(
-        name: "Raftoral" + folder, path: "CSystemShims/\(folder)", pkgConfig: pkgConfig, providers: [.apt([package])])
+        name: targetName(folder), path: "CSystemShims/\(folder)", pkgConfig: pkgConfig, providers: [.apt([package])])
 }
-
-func program(_ name: String, _ path: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: path, swiftSettings: strict)
-}
-
-func tests(of folder: String, _ dependencies: [Target.Dependency] = [], exclude: [String] = []) -> Target {
-    .testTarget(
-        name: folder + "Tests",
-        dependencies: [.byName(name: folder == "Raftoral" ? folder : "Raftoral" + folder)] + dependencies,
-        path: "Tests/\(folder)Tests", exclude: exclude, swiftSettings: strict)
-}
-
-let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let metrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
-let collections = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
-let heaps = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
-let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
-
-/// All that `Raftoral` is made of. Who imports `Raftoral` names them too: SwiftPM compiles a module again only when one
-/// that it depends on directly has changed, and Swift uses the layout of types from all of them.
-let node: [Target.Dependency] = [
-    "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralTransport",
-    "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages", "RaftoralEngine", "RaftoralAccess",
-    "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup", "RaftoralNode",
-    "RaftoralReactor",
-]
 
 let package = Package(
     name: "raftoral",
@@ -81,183 +154,68 @@ let package = Package(
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
         library("CMicroHTTPD", pkgConfig: "libmicrohttpd", debian: "libmicrohttpd-dev"),
-        shims("CUVShims", ["RaftoralCUV"]),
-        shims("CMessages", ["RaftoralCProtobuf"]),
-        shims("CTemporalMessages", ["RaftoralCProtobuf"]),
-        shims("CRequestCheck"),
-        shims("CChecksum"),
-        shims("COpenSSLShims", ["RaftoralCOpenSSL"]),
-        shims("CMicroHTTPDShims", ["RaftoralCMicroHTTPD"]),
-
-        module("Base", []),
-        module("Telemetry", ["RaftoralBase", logging]),
-        module("Raft", ["RaftoralBase", collections]),
-        module("Workflow", ["RaftoralBase", collections, heaps]),
-        module("Storage", ["RaftoralBase", "RaftoralRaft", "RaftoralCSQLite", "RaftoralCChecksum", collections]),
-        // Fake disks and work for the tests of several modules and for the simulator.
-        module("StorageTesting", ["RaftoralBase", "RaftoralStorage"]),
-        module(
-            "Transport",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralCNGHTTP2", "RaftoralCOpenSSLShims", "RaftoralCZlib",
-                collections, heaps,
-            ]),
-        module("Protobuf", ["RaftoralBase", "RaftoralCProtobuf"]),
-        module(
-            "Messages",
-            [
-                "RaftoralBase", "RaftoralProtobuf", "RaftoralRaft", "RaftoralWorkflow", "RaftoralCProtobuf",
-                "RaftoralCMessages",
-            ]),
-        // The public contract of Temporal, and what the engine keeps.
-        module(
-            "TemporalMessages",
-            ["RaftoralBase", "RaftoralProtobuf", "RaftoralCProtobuf", "RaftoralCTemporalMessages"]),
-        module(
-            "Engine",
-            ["RaftoralBase", "RaftoralWorkflow", "RaftoralProtobuf", "RaftoralTemporalMessages", collections, heaps]),
-        module("Access", ["RaftoralBase", "RaftoralTransport"]),
-        // `RaftoralClient` is the name of a public class.
-        module("ClusterClient", ["RaftoralBase", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages"]),
-        module(
-            "Snapshots",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralStorage", "RaftoralTransport",
-                "RaftoralMessages",
-            ]),
-        module(
-            "Backup",
-            [
-                "RaftoralBase", "RaftoralRaft", "RaftoralStorage", "RaftoralTransport", "RaftoralMessages",
-                "RaftoralSnapshots",
-            ]),
-        module(
-            "Node",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
-                "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
-                "RaftoralEngine", "RaftoralAccess", "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup",
-                "RaftoralCMessages", "RaftoralCRequestCheck",
-                logging, collections,
-            ]),
-        module(
-            "Reactor",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralCUV", "RaftoralCUVShims", "RaftoralCMicroHTTPD",
-                "RaftoralCMicroHTTPDShims", collections, heaps,
-            ]),
-        .target(
-            name: "Raftoral", dependencies: node + [logging, metrics], path: "Sources/Raftoral", swiftSettings: strict),
-        module("Testing", ["Raftoral", logging] + node),
-        module("Tracing", ["RaftoralWorkflow", .product(name: "Tracing", package: "swift-distributed-tracing")]),
-        module(
-            "Lifecycle",
-            ["Raftoral", .product(name: "ServiceLifecycle", package: "swift-service-lifecycle")] + node),
-        module(
-            "ClientCommands",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage",
-                "RaftoralTransport", "RaftoralProtobuf",
-                "RaftoralMessages", "RaftoralAccess", "RaftoralClusterClient", "RaftoralReactor", arguments,
-            ]),
-        program("raftoral", "Sources/CommandLine", ["Raftoral", "RaftoralClientCommands", arguments, logging] + node),
-
-        // The real node over virtual time, a fake network and fake disks: docs/internals/simulator.md.
-        module(
-            "Simulator",
-            [
-                "RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralStorageTesting",
-                "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages",
-                "RaftoralEngine", "RaftoralAccess", "RaftoralClusterClient", "RaftoralSnapshots", "RaftoralBackup",
-                "RaftoralNode",
-                logging, collections, heaps,
-            ]),
-        // The name that it had in release 0.1.0.
-        .target(
-            name: "Simulator", dependencies: ["RaftoralSimulator"], path: "Sources/SimulatorName", swiftSettings: strict
-        ),
-        program("raftoral-sim", "Sources/SimulatorCommand", ["RaftoralBase", "RaftoralSimulator", arguments]),
+        shims("CSystemShims/CUVShims", "CUV"),
+        shims("CSystemShims/CRequestCheck"),
+        shims("CSystemShims/CChecksum"),
+        shims("CSystemShims/COpenSSLShims", "COpenSSL"),
+        shims("CSystemShims/CMicroHTTPDShims", "CMicroHTTPD"),
+        shims("Sources/Generated/CMessages", "CProtobuf"),
+        shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
 
         // The programs of docs/swift/embedding.md: `swift run greeter`, `swift run caller HOST:PORT`.
-        program("greeter", "Examples/Greeter", ["Raftoral"] + node),
-        program("caller", "Examples/Caller", ["Raftoral"] + node),
+        program("greeter", "Examples/Greeter", "Raftoral"),
+        program("caller", "Examples/Caller", "Raftoral"),
         // The program of docs/swift/workflows.md: `swift run orders`.
-        program("orders", "Examples/Orders", ["Raftoral"] + node),
-        // Nodes for Tests/Python/test_order_kills.py.
-        program("order-service", "Tests/OrderService", ["Raftoral", "RaftoralTesting"] + node),
+        program("orders", "Examples/Orders", "Raftoral"),
         // The program of docs/internals/simulator.md: `swift run transfers`.
-        program("transfers", "Examples/Transfers", ["RaftoralSimulator"]),
+        program("transfers", "Examples/Transfers", "Simulator"),
+        // What benchmarks and foreign clients call.
+        program("grpc-echo-server", "Benchmarks/EchoServer", "Messages Transport Reactor"),
+        program("raft-bench", "Benchmarks/RaftBench", "Raft"),
 
+        // Nodes for Tests/Python/test_order_kills.py.
+        program("order-service", "Tests/OrderService", "Testing"),
         // The core against recorded traces: `swift run raft-conformance [FOLDER]`.
         .target(
-            name: "RaftoralRaftTrace", dependencies: ["RaftoralBase", "RaftoralRaft"], path: "Tests/RaftTrace",
+            name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",
             swiftSettings: strict),
-        program("raft-conformance", "Tests/RaftConformance", ["RaftoralRaftTrace"]),
-        program("raft-bench", "Sources/RaftBench", ["RaftoralBase", "RaftoralRaft"]),
-
-        program(
-            "grpc-interop-client", "Tests/GRPCInterop", ["RaftoralBase", "RaftoralTransport", "RaftoralReactor"]),
+        program("raft-conformance", "Tests/RaftConformance", "RaftTrace"),
+        program("grpc-interop-client", "Tests/GRPCInterop", "Transport Reactor"),
         // What official gRPC clients are run against.
-        program(
-            "grpc-interop-server", "Tests/GRPCInteropServer",
-            [
-                "RaftoralBase", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages", "RaftoralReactor",
-                "RaftoralTestMessages",
-                collections,
-            ]),
-        // What benchmarks and foreign clients call.
-        program(
-            "grpc-echo-server", "Sources/EchoServer",
-            [
-                "RaftoralBase", "RaftoralTelemetry", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTransport",
-                "RaftoralReactor",
-            ]),
-
+        program("grpc-interop-server", "Tests/GRPCInteropServer", "Messages Transport Reactor TestMessages"),
         // All that proto3 has, as scripts/messages makes it.
+        .target(name: "RaftoralCTestMessages", dependencies: dependencies("CProtobuf"), path: "Tests/Messages/C"),
         .target(
-            name: "RaftoralCTestMessages", dependencies: ["RaftoralCProtobuf"], path: "Tests/Messages/C"),
-        .target(
-            name: "RaftoralTestMessages",
-            dependencies: ["RaftoralBase", "RaftoralProtobuf", "RaftoralCProtobuf", "RaftoralCTestMessages"],
+            name: "RaftoralTestMessages", dependencies: dependencies("Base Protobuf CTestMessages"),
             path: "Tests/Messages/Swift", swiftSettings: strict),
-
-        tests(of: "Base"),
-        tests(of: "Telemetry", ["RaftoralBase"]),
-        tests(of: "Raft", ["RaftoralBase", "RaftoralRaftTrace"], exclude: ["Traces"]),
-        tests(of: "Workflow", ["RaftoralBase"]),
-        tests(
-            of: "Storage",
-            ["RaftoralBase", "RaftoralRaft", "RaftoralReactor", "RaftoralStorageTesting", "RaftoralCChecksum"]),
-        tests(of: "Transport", ["RaftoralBase", "RaftoralCNGHTTP2"]),
-        tests(of: "Messages", ["RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralTestMessages"]),
-        tests(
-            of: "Engine",
-            ["RaftoralBase", "RaftoralWorkflow", "RaftoralProtobuf", "RaftoralMessages", "RaftoralTemporalMessages"]),
-        tests(
-            of: "Node",
-            [
-                "RaftoralBase", "RaftoralRaft", "RaftoralTransport", "RaftoralProtobuf", "RaftoralMessages",
-                "RaftoralWorkflow", "RaftoralEngine", "RaftoralTemporalMessages",
-            ]),
-        tests(of: "Reactor", ["RaftoralBase"]),
-        tests(of: "Raftoral", node + [logging, metrics]),
-        tests(of: "Testing", ["Raftoral"] + node),
-        tests(
-            of: "Tracing",
-            ["Raftoral", "RaftoralTesting", .product(name: "InMemoryTracing", package: "swift-distributed-tracing")]
-                + node),
-        tests(
-            of: "Lifecycle",
-            ["Raftoral", logging, .product(name: "ServiceLifecycle", package: "swift-service-lifecycle")] + node),
-        tests(
-            of: "Simulator",
-            [
-                "RaftoralBase", "RaftoralStorage", "RaftoralStorageTesting", "RaftoralTransport", "RaftoralProtobuf",
-                "RaftoralMessages",
-                "RaftoralTemporalMessages", "RaftoralWorkflow", "RaftoralNode", logging, "raftoral-sim", "transfers",
-            ]),
-    ]
+    ] + imports.map(module) + tests.map(test)
 )
+
+// `make quick` only: one test target, and what it needs.
+if let module = Context.environment["RAFTORAL_QUICK"] {
+    var needed: Set = [module + "Tests"]
+    for _ in package.targets {
+        for target in package.targets where needed.contains(target.name) {
+            for case .targetItem(let name, _) in target.dependencies { needed.insert(name) }
+        }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products = []
+}
+
+// `make test` only: the libraries are optimized, which the long tests repay many times. Assertions stay on.
+if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
+    let flags = [
+        "-O", "-assert-config", "Debug", "-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2",
+    ]
+    for target in package.targets where target.type == .regular {
+        if target.swiftSettings == nil {
+            target.cSettings = [.unsafeFlags(["-O2"])]
+        } else {
+            target.swiftSettings? += [.unsafeFlags(flags)]
+        }
+    }
+}
 
 // `make reference` only: programs that use the library need no generator of documents.
 if Context.environment["RAFTORAL_REFERENCE"] != nil {
@@ -266,13 +224,7 @@ if Context.environment["RAFTORAL_REFERENCE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    package.targets.append(
-        .executableTarget(
-            name: "raftoral-fuzz",
-            dependencies: [
-                "RaftoralBase", "RaftoralRaft", "RaftoralWorkflow", "RaftoralStorage", "RaftoralTransport",
-                "RaftoralProtobuf", "RaftoralMessages", "RaftoralNode",
-            ],
-            path: "Tests/Fuzz",
-            swiftSettings: strict + [.unsafeFlags(["-parse-as-library"])]))
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy")
+    fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
+    package.targets.append(fuzzer)
 }

@@ -31,6 +31,7 @@ MEMBER = re.compile(rf"{MODIFIERS}(func|var|let|init|subscript|typealias|associa
 def declarations(code: str) -> Iterator[tuple[list[str], str, str, bool]]:
     """The enclosing types, name, signature and publicity of each declaration. Relies on the indentation of swift-format."""
     scopes: list[tuple[str, str, bool]] = []
+    code = re.sub(r"^@_spi\(\w+\)\nextension .*?^}", lambda spi: spi[0].replace("public ", ""), code, flags=re.MULTILINE | re.DOTALL)
     for line in re.finditer(r"^( *)([@a-z].*)", code, re.MULTILINE):
         depth = len(line[1]) // 4
         del scopes[depth:]

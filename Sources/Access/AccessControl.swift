@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralTransport
 
 /// Decides about every call before its handler sees it. From any thread; changes count for the next call.
@@ -34,17 +35,25 @@ public final class AccessControl: @unchecked Sendable {
 
     public func update(_ rules: Rules) { lock.withLock { self.rules = rules } }
 
-    /// Nil: the call may continue.
+    /// Nil: the call may continue. A path that is not in the table of methods needs the role `admin`.
     public func refusal(of caller: Caller) -> GRPCStatus? {
+        refusal(of: caller, needing: Method.all.first { $0.path == caller.path }?.role ?? .admin)
+    }
+
+    package func refusal(of caller: Caller, needing role: Method.Role) -> GRPCStatus? {
         let rules = lock.withLock { self.rules }
-        switch AccessRequirement(path: caller.path) {
-        case .nothing: return nil
+        let roles: [AccessRole]
+        switch role {
+        case .anyone: return nil
         case .peer: return Self.isPeer(caller, rules) ? nil : Self.refusalOfPeer(caller)
-        case .peerOr(let role):
-            if Self.isPeer(caller, rules) { return nil }
-            return rules.policy.flatMap { Self.refusal(of: caller, roles: [role], $0) }
-        case .roles(let roles): return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, $0) }
+        case .peerOrReader where Self.isPeer(caller, rules), .peerOrAdmin where Self.isPeer(caller, rules): return nil
+        case .reader, .peerOrReader: roles = [.reader]
+        case .operator_: roles = [.operator_]
+        case .worker: roles = [.worker]
+        case .readerOrWorker: roles = [.reader, .worker]
+        case .admin, .peerOrAdmin: roles = [.admin]
         }
+        return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, $0) }
     }
 
     private static func isPeer(_ caller: Caller, _ rules: Rules) -> Bool {
@@ -63,7 +72,7 @@ public final class AccessControl: @unchecked Sendable {
 
     private static func refusal(of caller: Caller, roles: [AccessRole], _ policy: AccessPolicy) -> GRPCStatus? {
         let bearer = bearerDigest(caller)
-        let service = AccessRequirement.service(of: caller.path)
+        let service = String(caller.path.split(separator: "/").first ?? "")
         var name: String?
         for rule in policy.rules {
             switch rule.subject {

@@ -118,55 +118,6 @@ public struct AccessPolicy: Sendable, Equatable {
     }
 }
 
-/// What a method asks of its caller. Services go by their full names: another contract may have one of the same last name.
-enum AccessRequirement: Equatable {
-    /// Load balancers ask without credentials.
-    case nothing
-    /// One of the roles.
-    case roles([AccessRole])
-    /// Nodes of the cluster and those that join it.
-    case peer
-    /// Nodes, which ask each other and pass calls on, and whoever has the role.
-    case peerOr(AccessRole)
-
-    /// Of a path `/package.Service/Method`. What is not known here is for administrators.
-    init(path: String) {
-        let service = Self.service(of: path)
-        let method = path.split(separator: "/").dropFirst().first ?? ""
-        let reads = Self.reading.contains(where: method.hasPrefix)
-        switch (service, method) {
-        case ("grpc.health.v1.Health", _): self = .nothing
-        case ("grpc.reflection.v1.ServerReflection", _), ("grpc.reflection.v1alpha.ServerReflection", _):
-            self = .roles([.reader])
-        case ("raftoral.RaftService", "Discover"), ("raftoral.ClusterService", "Status"): self = .peerOr(.reader)
-        // A node passes it on to the leader, and has its former self removed when it is repaired.
-        case ("raftoral.ClusterService", "Remove"): self = .peerOr(.admin)
-        case ("raftoral.RaftService", _), ("raftoral.ClusterService", "Join"): self = .peer
-        case ("raftoral.VariableService", "Get"): self = .roles([.reader])
-        case ("raftoral.WorkflowService", _), ("raftoral.VariableService", _):
-            self = .roles([reads ? .reader : .operator_])
-        case ("raftoral.WorkerService", _): self = .roles([.worker])
-        case ("temporal.api.workflowservice.v1.WorkflowService", _):
-            // Workers look at the server, at their namespace and at histories, too.
-            self = .roles(reads ? [.reader, .worker] : Self.isOfWorkers(method) ? [.worker] : [.operator_])
-        case ("temporal.api.operatorservice.v1.OperatorService", _): self = .roles([reads ? .reader : .admin])
-        default: self = .roles([.admin])
-        }
-    }
-
-    private static let reading = ["Get", "Describe", "List", "Watch", "Query", "Count", "Scan"]
-
-    private static func isOfWorkers(_ method: Substring) -> Bool {
-        // Clients poll, too: for the end of an update, for example.
-        if method.hasPrefix("Poll") { return method.hasSuffix("TaskQueue") }
-        return ["Respond", "RecordActivity", "RecordWorkerHeartbeat", "FetchWorker", "ResetSticky", "ShutdownWorker"]
-            .contains(where: method.hasPrefix)
-    }
-
-    /// `raftoral.VariableService` of `/raftoral.VariableService/Put`.
-    static func service(of path: String) -> String { String(path.split(separator: "/").first ?? "") }
-}
-
 extension AccessPolicy.Grant {
     /// A name without a package stands for a service of Raftoral.
     func covers(_ role: AccessRole, _ service: String) -> Bool {

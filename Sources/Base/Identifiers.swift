@@ -90,3 +90,18 @@ public struct RunID: Hashable, Comparable, Sendable, CustomStringConvertible {
         (left.group, left.index) < (right.group, right.index)
     }
 }
+
+/// Names one proposal of one life of one node. A machine applies an origin at most once, so that a proposal whose
+/// fate is unknown may be proposed again.
+public struct ProposalID: Hashable, Sendable {
+    public var node: NodeID
+    public var incarnation: Incarnation
+    /// From 1, rising within the incarnation.
+    public var sequence: UInt64
+
+    public init(node: NodeID, incarnation: Incarnation, sequence: UInt64) {
+        self.node = node
+        self.incarnation = incarnation
+        self.sequence = sequence
+    }
+}

@@ -18,3 +18,10 @@ public func invariantBroken(_ rule: String, file: StaticString = #fileID, line: 
     _ = Array(text.utf8).withUnsafeBytes { write(STDERR_FILENO, $0.baseAddress, $0.count) }
     preconditionFailure(text)
 }
+
+/// Stored content that no state machine can have.
+public struct ImpossibleContent: Error, CustomStringConvertible {
+    public let reason: String
+    public init(_ reason: String) { self.reason = reason }
+    public var description: String { "no machine has this state: \(reason)" }
+}

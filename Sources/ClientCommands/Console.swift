@@ -3,7 +3,6 @@ import Glibc
 import RaftoralBase
 import RaftoralReactor
 import RaftoralTelemetry
-import RaftoralWorkflow
 
 /// Lines for people: unbuffered, so that a line is there when what it tells has happened.
 ///

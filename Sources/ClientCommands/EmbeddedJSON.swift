@@ -1,5 +1,5 @@
 import FoundationEssentials
-import RaftoralWorkflow
+import RaftoralBase
 
 /// JSON of workflows within the JSON of a command's output: as it is, not as a string.
 struct EmbeddedJSON: Encodable {

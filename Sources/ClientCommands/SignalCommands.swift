@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
+import RaftoralBase
 import RaftoralMessages
-import RaftoralWorkflow
 
 extension WorkflowCommands {
     struct Signal: ClientCommand {

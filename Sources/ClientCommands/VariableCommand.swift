@@ -1,7 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
 import RaftoralMessages
-import RaftoralWorkflow
 
 package struct VariableCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(

@@ -2,7 +2,6 @@ import ArgumentParser
 import FoundationEssentials
 import RaftoralBase
 import RaftoralMessages
-import RaftoralWorkflow
 
 /// `raftoral workflow …`
 package enum WorkflowCommands {

@@ -3,7 +3,6 @@ import Glibc
 import RaftoralAccess
 import RaftoralBase
 import RaftoralReactor
-import RaftoralWorkflow
 
 /// The input of a workflow, from a flag or a file.
 enum WorkflowInput {

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralMessages
-import RaftoralWorkflow
 
 // What the workflow commands print as JSON. Values of workflows stand there twice: as text, and with the suffix JSON as they are.
 

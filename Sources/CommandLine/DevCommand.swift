@@ -2,8 +2,8 @@ import ArgumentParser
 import FoundationEssentials
 import Logging
 import Raftoral
-import RaftoralClientCommands
-import RaftoralNode
+import RaftoralBase
+import RaftoralCluster
 
 struct DevCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,7 +2,6 @@ import ArgumentParser
 import FoundationEssentials
 import Logging
 import Raftoral
-import RaftoralBase
 import RaftoralClientCommands
 
 /// One line per event on standard error, as text or as JSON.

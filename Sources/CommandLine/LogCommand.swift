@@ -2,8 +2,8 @@ import ArgumentParser
 import Raftoral
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralCluster
 import RaftoralReactor
-import RaftoralNode
 import RaftoralStorage
 
 /// Looks into the log of a node that is stopped. Changes nothing.
@@ -61,7 +61,9 @@ struct LogCommand: ParsableCommand {
 
         /// What belongs to the log in the data directory of a node.
         private func checkNode(_ log: String, _ disk: any Disk) throws(NodeError) {
-            if log != target.directory { _ = try DataCheck.verify(target.directory, disk: disk) }
+            if log != target.directory {
+                _ = try DataCheck.verify(target.directory, machines: Node.machines(), disk: disk)
+            }
         }
     }
 

@@ -1,6 +1,9 @@
 import ArgumentParser
 import Raftoral
+import RaftoralBase
 import RaftoralClientCommands
+import RaftoralCluster
+import RaftoralReactor
 
 /// What works on the files of a stopped node.
 enum OfflineCommand {

@@ -3,8 +3,8 @@ import Glibc
 import Raftoral
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralCluster
 import RaftoralReactor
-import RaftoralNode
 
 extension ClusterCommand {
     /// Works on the files of a stopped node; asks no other one.
@@ -30,7 +30,7 @@ extension ClusterCommand {
         /// Gives why nothing was done, if so.
         private func recover(_ loop: EventLoop) async throws(NodeError) -> String? {
             let disk = FileDisk()
-            let recovery = try ClusterRecovery(dataDirectory: dataDirectory, disk: disk)
+            let recovery = try ClusterRecovery(dataDirectory: dataDirectory, machines: Node.machines(), disk: disk)
             defer { recovery.close() }
             for line in recovery.report.lines { Console.out(line) }
             guard yes || isConfirmed() else { return "Not confirmed: nothing was changed.\n  • --yes confirms it." }

@@ -1,7 +1,8 @@
 import ArgumentParser
 import Raftoral
 import RaftoralClientCommands
-import RaftoralWorkflow
+import RaftoralMessages
+import RaftoralRuntime
 
 extension WorkflowCommand {
     struct ReplayCheck: ClientCommand {

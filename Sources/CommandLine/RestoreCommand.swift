@@ -1,7 +1,8 @@
 import ArgumentParser
 import Raftoral
+import RaftoralBase
 import RaftoralClientCommands
-import RaftoralNode
+import RaftoralCluster
 import RaftoralReactor
 
 struct RestoreCommand: ParsableCommand {
@@ -20,12 +21,13 @@ struct RestoreCommand: ParsableCommand {
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in
             let outcome = try await ClusterRestore.restore(
-                from, into: dataDirectory, address: address, disk: FileDisk(), work: loop.work,
+                from, into: dataDirectory, address: address, machines: Node.machines(), disk: FileDisk(),
+                work: loop.work,
                 randomSeed: .random(in: .min ... .max))
             let new = outcome.identity
             Console.out(
                 "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "
-                    + "\(outcome.runCount) runs and \(outcome.variableCount) variables of cluster "
+                    + "\(outcome.counts.runs) runs and \(outcome.counts.variables) variables of cluster "
                     + outcome.info.clusterID)
             Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
             Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")

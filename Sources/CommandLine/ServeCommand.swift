@@ -2,8 +2,9 @@ import ArgumentParser
 import FoundationEssentials
 import Logging
 import Raftoral
-import RaftoralClientCommands
 import RaftoralBase
+import RaftoralClientCommands
+import RaftoralCluster
 
 struct ServeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -4,9 +4,10 @@ import Logging
 import Raftoral
 import RaftoralBase
 import RaftoralClientCommands
-import RaftoralNode
+import RaftoralCluster
 import RaftoralReactor
-import RaftoralWorkflow
+import RaftoralRuntime
+import RaftoralStorage
 
 /// How this process runs its node.
 struct ServerSettings {

@@ -1,5 +1,7 @@
 import Raftoral
+import RaftoralBase
 import RaftoralClientCommands
+import RaftoralCluster
 import RaftoralNode
 
 /// The lines that a starting node prints.

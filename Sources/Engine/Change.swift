@@ -1,5 +1,6 @@
 import DequeModule
 import RaftoralBase
+import RaftoralModel
 import RaftoralTemporalMessages
 
 /// One entry of the log, on its way through a run.
@@ -11,7 +12,6 @@ struct Change {
     let entropy: UInt64
     let rules: Rules
     let limits: WorkflowLimits
-    let otherByteCount: Int
     /// Types of the search attributes that are registered.
     let attributeTypes: SearchAttributeTypes
     let injectedBugs: EngineInjectedBugs
@@ -23,6 +23,8 @@ struct Change {
     var effects: [ExecutionEffect] = []
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []
+
+    func context(in group: GroupID) -> ApplyContext { ApplyContext(group: group, index: index, timeMilliseconds: now) }
 
     /// The id of a run that the entry begins. Every node finds the same one.
     func makeRunID(_ purpose: String) -> String {

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralTemporalMessages
-import RaftoralWorkflow
 
 /// What commands have changed since the changes were last taken, for a store that follows the machine.
 ///
@@ -11,7 +10,7 @@ public struct ExecutionChanges {
 }
 
 /// A run on its way to a store or from it.
-public struct StoredExecution {
+public struct StoredExecution: Sendable {
     public var index: LogIndex
     public var state: ExecutionState
     /// Events from this id on. Those before it are in the store already.
@@ -46,27 +45,20 @@ extension ExecutionMachine {
     public var storedState: MachineState? {
         guard rules.level > 0 else { return nil }
         return MachineState(
-            level: rules.level, keepsFunctions: keepsFunctions, earlyEvictionMilliseconds: earlyEvictionMilliseconds)
+            level: rules.level, earlyEvictionMilliseconds: earlyEvictionMilliseconds)
     }
 
     public func restore(_ stored: MachineState) {
         rules = Rules(level: stored.level)
-        keepsFunctions = stored.keepsFunctions
         earlyEvictionMilliseconds = stored.earlyEvictionMilliseconds
-        isUnused = false
     }
 
-    /// The machine that had these runs. Throws when no machine can have them.
-    public convenience init(
-        group: GroupID, _ stored: [StoredExecution], newestForgotten: LogIndex = 0,
-        searchAttributes: [String: Int32] = [:], resetPieces: [StoredResetPiece] = []
+    /// Fills an empty machine with stored runs. Throws when no machine can have them.
+    public func restore(
+        _ stored: [StoredExecution], newestForgotten: LogIndex = 0, resetPieces: [StoredResetPiece] = []
     ) throws(ImpossibleContent) {
-        self.init(group: group)
         self.newestForgotten = newestForgotten
         self.resetPieces = ResetPieces(all: resetPieces)
-        if newestForgotten > 0 { isUnused = false }
-        self.searchAttributes = searchAttributes.mapValues { Temporal.IndexedValueType(rawValue: $0) }
-        if !searchAttributes.isEmpty { isUnused = false }
         var last: LogIndex = 0
         for one in stored {
             guard one.index > last else { throw ImpossibleContent("run \(one.index) is out of order") }
@@ -95,7 +87,7 @@ extension Execution {
         self.init(id: RunID(group: group, index: index), state: state)
     }
 
-    fileprivate func takeUnstored() -> StoredExecution {
+    public func takeUnstored() -> StoredExecution {
         let first = storedEventCount + 1
         storedEventCount = history.count
         return StoredExecution(

@@ -1,15 +1,26 @@
 import DequeModule
 import HeapModule
 import RaftoralBase
+import RaftoralModel
 import RaftoralTemporalMessages
-import RaftoralWorkflow
 
-/// The runs that SDK workers advance: what the commands of the log make of them.
+/// The replicated state of a group of workflows: runs, variables and settings.
 ///
-/// Pure: the same commands give the same state, results and effects on every node. It reads no clock, and applying reads no
-/// old events.
+/// Pure: the same commands give the same state, results and effects on every node. It reads no clock and no disk.
 public final class ExecutionMachine {
     public let group: GroupID
+    /// Those that decide what a command does come from `settings`; the others from the node's configuration.
+    public internal(set) var limits: WorkflowLimits
+    /// Nil in data of release 0.1.0, until a command gives them.
+    public internal(set) var settings: MachineSettings?
+    /// The newest time that a command came with, once there are settings.
+    public internal(set) var newestMilliseconds: Int64 = 0
+    public var proposals = AppliedProposals()
+    public let variables = Variables()
+    /// The state of features. Each applies the commands that it knows.
+    public var components: [any Component] = []
+    /// Nil once the group has nothing of release 0.1.0 in memory.
+    public var formerRuns: (any FormerRuns)?
     var runs: [LogIndex: Execution] = [:]
     private var newest: [UTF8Key: Execution] = [:]
     private var runsByID: [String: Execution] = [:]
@@ -25,7 +36,8 @@ public final class ExecutionMachine {
     private(set) var closedByteCount = 0
     var changes: ExecutionChanges?
     public internal(set) var rules = Rules(level: 0)
-    public internal(set) var searchAttributes: SearchAttributeTypes = [:]
+    /// The registered types, which the attributes of runs must have.
+    public var searchAttributes: SearchAttributeTypes = [:]
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that are not over, by their owners.
     var owners = RunOwners()
@@ -33,15 +45,15 @@ public final class ExecutionMachine {
     var functionsByRequest: [UTF8Key: LogIndex] = [:]
     /// What the runtimes of nodes have to hear of.
     private var functionEffects: [Effect] = []
-    /// Runs of functions are kept here, too.
-    public internal(set) var keepsFunctions = false
 
     /// The run that began last of those that were forgotten; 0: none was.
     public internal(set) var newestForgotten: LogIndex = 0
     /// Until this time a client may repeat the start of a run that has left memory early; 0: none may.
     var earlyEvictionMilliseconds: Int64 = 0
-    /// No run was ever started here.
-    public internal(set) var isUnused = true
+    /// Ended runs of release 0.1.0 that this node's store has not converted yet. Not replicated.
+    public var unconvertedRunCount = 0
+    /// The store has such runs, converted or not. Not replicated.
+    public var hasOlderRunsInStore = false
 
     @_spi(Injected) public var injectedBugs = EngineInjectedBugs()
 
@@ -54,164 +66,18 @@ public final class ExecutionMachine {
         }
     }
 
-    public init(group: GroupID) { self.group = group }
-
-    // MARK: - Applying
-
-    /// - Parameter otherByteCount: what the group keeps besides, which counts for the same limit.
-    /// `offers`: workers that wait for tasks. `otherRun`: the run of a function inside a node that has this workflow id and is not over.
-    public func apply(
-        _ command: ExecutionCommand, _ context: ApplyContext, _ limits: WorkflowLimits, otherByteCount: Int = 0,
-        offers: [TaskOffer] = [],
-        otherRun: (_ workflowID: String) -> RunID? = { _ in nil }
-    ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
-        var change = makeChange(context, limits, otherByteCount: otherByteCount)
-        resetPieces.dropAbandoned(at: change.now)
-        if rules.recoversWhenFull { evictEndedRuns(&change) }
-        var result = ExecutionResult.done
-        do throws(ExecutionRejection) {
-            result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change, otherRun)
-        } catch {
-            result = .refused(error)
-        }
-        deliver(&change, otherRun)
-        if !offers.isEmpty { handOut(to: offers, &change) }
-        return (result, change.effects)
+    public init(group: GroupID, limits: WorkflowLimits = WorkflowLimits()) {
+        self.group = group
+        self.limits = limits
     }
+
+    // MARK: - Changing runs
 
     /// What applied commands ask of the runtimes of nodes, since the last time.
     public func takeFunctionEffects() -> [Effect] {
         var taken: [Effect] = []
         swap(&taken, &functionEffects)
         return taken
-    }
-
-    func makeChange(_ context: ApplyContext, _ limits: WorkflowLimits, otherByteCount: Int) -> Change {
-        var entropy = StableHash(seed: UInt64(bitPattern: context.timeMilliseconds))
-        if let origin = context.origin {
-            entropy.add(origin.node.rawValue)
-            entropy.add(origin.incarnation.rawValue)
-            entropy.add(origin.sequence)
-        }
-        return Change(
-            index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
-            otherByteCount: otherByteCount, attributeTypes: searchAttributes, injectedBugs: injectedBugs)
-    }
-
-    private func perform(
-        _ command: ExecutionCommand, _ change: inout Change, _ otherRun: (String) -> RunID?
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        switch command {
-        case .start(let start): return try apply(start, &change, otherRun)
-        case .signal(let signal):
-            let found = try find(signal.request.workflowExecution)
-            let isRepeated = found.knowsSignal(signal.request.requestID, rules)
-            if isRepeated, !found.isRunning { return .done }
-            let run = try running(signal.request.workflowExecution)
-            if !(isRepeated && rules.recoversWhenFull) {
-                try requireSpace(for: signal.request.input.count + signal.request.header.count, in: run, &change)
-            }
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.signal(signal.request, &change)
-            }
-        case .cancel(let cancel):
-            let run = try find(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
-            guard run.isRunning else { return .done }
-            return update(run, &change) { $0.requestCancel(cancel.request, &$1) }
-        case .terminate(let terminate):
-            let run = try running(
-                terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
-            return update(run, &change) { $0.terminate(terminate.request, &$1) }
-        case .startWorkflowTask(let start):
-            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.startWorkflowTask(start, &change)
-            }
-        case .returnWorkflowTask(let back):
-            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.returnWorkflowTask(back.token, &change)
-            }
-        case .reclaimTask(let reclaim):
-            let run = try task(reclaim.token.run)
-            return try handOut(run, reclaim.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.reclaim(reclaim.token, change)
-            }
-        case .completeWorkflowTask(let completion):
-            let run = try task(completion.token.run)
-            if !rules.recoversWhenFull, completion.request.commands.contains(where: \.startsChild) {
-                try requirePlace(change)
-            }
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.completeWorkflowTask(completion, &change)
-            }
-        case .failWorkflowTask(let failure):
-            return try update(task(failure.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.failWorkflowTask(failure, &change)
-            }
-        case .startActivity(let start):
-            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.startActivity(start, &change)
-            }
-        case .returnActivity(let back):
-            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.returnActivity(back.token, &change)
-            }
-        case .endActivity(let end):
-            return try update(activityRun(end.target), &change) { run, change throws(ExecutionRejection) in
-                try run.endActivity(end, &change)
-            }
-        case .heartbeat(let heartbeat):
-            return try update(activityRun(heartbeat.target), &change) { run, change throws(ExecutionRejection) in
-                try run.heartbeat(heartbeat, &change)
-            }
-        case .searchAttributes(let names):
-            try apply(names)
-            return .done
-        case .raiseLevel(let raise):
-            rules = Rules(level: max(rules.level, raise.level))
-            isUnused = false
-            return .done
-        case .announceQuery(let query):
-            return update(try task(query.run), &change) { $0.announce(query, &$1) }
-        case .advance(let advance):
-            guard let run = runs[advance.run] else { return .done }
-            change.former = advance.former
-            return update(run, &change) { $0.advance(&$1) }
-        case .update(let asked):
-            let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
-            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) {
-                try requireSpace(for: asked.request.request?.input.count ?? 0, in: run, &change)
-            }
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.admit(asked.request, &change)
-                return .updating(run.id.index)
-            }
-        case .reset(let reset): return try apply(reset, &change)
-        case .resetPiece(let piece):
-            try resetPieces.add(piece, change)
-            return .done
-        case .resetStickyQueue(let reset):
-            return update(try running(reset.execution), &change) { $0.leaveStickyQueue(&$1) }
-        case .adoptFunctions: throw .invalid("the group gives the runs with the command")
-        case .pauseActivity(let pause):
-            let request = pause.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.pause(request, &change)
-            }
-        case .unpauseActivity(let unpause):
-            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.unpause(unpause, &change)
-            }
-        case .resetActivity(let reset):
-            let request = reset.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.reset(request, &change)
-            }
-        case .activityOptions(let options):
-            let request = options.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.changeOptions(request, &change)
-            }
-        }
     }
 
     /// Changes a run, and what this machine keeps about it.
@@ -261,10 +127,10 @@ public final class ExecutionMachine {
     }
 
     private func noteOwner(of run: Execution) {
-        guard let function = run.function, function.life != run.knownOwner else { return }
+        guard let function = run.function, function.currentOwner != run.knownOwner else { return }
         if let former = run.knownOwner { owners.remove(run.id.index, of: former) }
-        if let owner = function.life { owners.insert(run.id.index, of: owner) }
-        run.knownOwner = function.life
+        if let owner = function.currentOwner { owners.insert(run.id.index, of: owner) }
+        run.knownOwner = function.currentOwner
     }
 
     private func didClose(_ run: Execution, _ change: inout Change) {
@@ -306,7 +172,6 @@ public final class ExecutionMachine {
     }
 
     func insert(_ run: Execution) {
-        isUnused = false
         runs[run.id.index] = run
         let workflow = UTF8Key(run.request.workflowID)
         if newest[workflow].map({ $0.id < run.id }) ?? true { newest[workflow] = run }
@@ -357,8 +222,6 @@ public final class ExecutionMachine {
 
     public func run(_ index: LogIndex) -> Execution? { runs[index] }
 
-    public func isRunning(_ workflowID: String) -> Bool { newest[UTF8Key(workflowID)]?.isRunning ?? false }
-
     /// - Parameter chain: the first run of the chain in which it has to be, unless empty.
     func find(
         _ execution: Temporal.WorkflowExecution?, chain: String = ""
@@ -371,7 +234,7 @@ public final class ExecutionMachine {
     }
 
     /// With the first run of a chain, a request is for the chain, whichever of its runs it names.
-    private func find(_ execution: Temporal.WorkflowExecution?, orNewestOf chain: String) throws(ExecutionRejection)
+    func find(_ execution: Temporal.WorkflowExecution?, orNewestOf chain: String) throws(ExecutionRejection)
         -> Execution
     {
         try find(chain.isEmpty ? execution : execution.map { .init(workflowID: $0.workflowID) }, chain: chain)
@@ -385,13 +248,13 @@ public final class ExecutionMachine {
         return run
     }
 
-    private func task(_ index: LogIndex) throws(ExecutionRejection) -> Execution {
+    func task(_ index: LogIndex) throws(ExecutionRejection) -> Execution {
         guard let run = runs[index] else { throw .notFound("the run of this task is not known") }
         guard run.isRunning else { throw .notFound("workflow execution already completed") }
         return run
     }
 
-    private func activityRun(_ target: ActivityTarget) throws(ExecutionRejection) -> Execution {
+    func activityRun(_ target: ActivityTarget) throws(ExecutionRejection) -> Execution {
         if let token = target.token { return try task(token.run) }
         return try running(Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID))
     }
@@ -406,11 +269,13 @@ public final class ExecutionMachine {
         }
     }
 
-    /// Whether the other machine has the same runs. Those that ended at `compared` or before are not looked at again.
+    /// Whether the other machine has the same state. Runs that ended at `compared` or before are not looked at again.
     public func hasSameState(as other: ExecutionMachine, compared: LogIndex = 0) -> Bool {
         guard runs.count == other.runs.count, newestForgotten == other.newestForgotten,
-            searchAttributes == other.searchAttributes, keepsFunctions == other.keepsFunctions,
-            resetPieces == other.resetPieces, storedState == other.storedState
+            searchAttributes == other.searchAttributes, resetPieces == other.resetPieces,
+            storedState == other.storedState, storedSettings == other.storedSettings, proposals == other.proposals,
+            variables.hasSameState(as: other.variables),
+            components.elementsEqual(other.components, by: { $0.hasSameState(as: $1) })
         else { return false }
         return runs.allSatisfy { index, run in
             if !run.isRunning, run.state.closedIndex <= compared { return true }

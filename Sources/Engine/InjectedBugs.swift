@@ -9,6 +9,8 @@ public struct EngineInjectedBugs: Sendable {
     public var forgetsSignals = false
     /// Earlier owners of a function's run may continue.
     public var ignoresEpochs = false
+    /// Only the newest request about a variable is recognised when it is repeated.
+    public var forgetsRequests = false
     /// Signals may spoil one workflow task after the other.
     public var neverProtectsTasks = false
     /// An update that breaks its workflow task comes with the next one again.

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralTemporalMessages
-import RaftoralWorkflow
 
 /// Where the protocol level of a group changes what an entry does. Entries of released levels keep their results, because nodes of
 /// two releases apply the same log, and a restart applies it again. No other place compares levels.
@@ -34,7 +33,7 @@ public struct Rules: Equatable, Sendable {
     /// Failures of attempts are cut, and the state of a run and the values in it have limits.
     var boundsState: Bool { isLevel7 }
     /// Search attributes must have their types, and a registered type stays.
-    var checksSearchAttributes: Bool { isLevel7 }
+    public var checksSearchAttributes: Bool { isLevel7 }
 
     // MARK: - Level 7: exactly once
 

@@ -16,6 +16,18 @@ extension WireMessage {
     }
 }
 
+/// The request of exactly one unary rpc. The conformances are generated.
+package protocol MethodRequest: WireMessage {
+    associatedtype Answer: WireMessage
+    static var methodPath: String { get }
+    /// Empty: the request names none.
+    var requestedNamespace: String { get }
+}
+
+extension MethodRequest {
+    package var requestedNamespace: String { "" }
+}
+
 /// A message that nodes do not compare while they work. The compiler's own `==` takes a fifth of the build of such messages.
 public protocol ComparedByEncoding: WireMessage {}
 

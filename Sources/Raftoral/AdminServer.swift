@@ -1,10 +1,9 @@
 import FoundationEssentials
-import RaftoralNode
 import RaftoralBase
+import RaftoralClusterClient
+import RaftoralNode
 import RaftoralReactor
 import RaftoralTelemetry
-import RaftoralMessages
-import RaftoralTransport
 
 /// What operators and their tools ask a node over HTTP/1.1: metrics, health, version, state. Confined to its loop.
 ///

@@ -1,10 +1,10 @@
 import Logging
+import RaftoralAccess
 import RaftoralBase
+import RaftoralCluster
 import RaftoralMessages
-import RaftoralNode
-import RaftoralStorage
+import RaftoralRuntime
 import RaftoralTransport
-import RaftoralWorkflow
 
 /// A node as a service: it has a thread of its own, and runs from `serve` to `stop`.
 ///

@@ -1,13 +1,12 @@
 import Logging
-import RaftoralClusterClient
-import RaftoralNode
 import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralReactor
-import RaftoralSnapshots
 import RaftoralStorage
-import RaftoralMessages
 import RaftoralTransport
 
 /// Raft messages between the nodes of a cluster, over `raftoral.RaftService`: what a node uses itself, for programs

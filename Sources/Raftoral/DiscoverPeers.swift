@@ -1,10 +1,7 @@
-import RaftoralClusterClient
-import RaftoralNode
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralReactor
 import RaftoralStorage
-import RaftoralMessages
-import RaftoralTransport
 
 /// Asks every peer who it is, all at the same time; the answers stand in the order of `peers`, without those that did
 /// not answer. With `patience`, asks again with growing pauses until one answers or that much time has passed.

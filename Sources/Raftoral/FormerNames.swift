@@ -1,8 +1,9 @@
 import Logging
 import RaftoralBase
+import RaftoralCluster
 import RaftoralNode
 import RaftoralReactor
-import RaftoralWorkflow
+import RaftoralRuntime
 
 // Names of release 0.1.0, for programs that were written against it.
 

@@ -1,6 +1,6 @@
 import Logging
 import RaftoralBase
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// Watches from another thread for workflow code that blocks the loop. Says which, while it still does, and speaks for the
 /// node meanwhile.

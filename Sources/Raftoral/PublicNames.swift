@@ -6,12 +6,14 @@
 import RaftoralAccess
 @_exported import struct RaftoralAccess.ClientSecurityFiles
 @_exported import struct RaftoralBase.HostPort
+import RaftoralCluster
+@_exported import enum RaftoralCluster.NodeIDSource
 import RaftoralClusterClient
 @_exported import func RaftoralClusterClient.nextNodeID
 import RaftoralMessages
 @_exported import struct RaftoralMessages.StartWorkflowRequest
 import RaftoralNode
-@_exported import struct RaftoralNode.NodeConfiguration
+@_exported import typealias RaftoralNode.NodeConfiguration
 import RaftoralProtobuf
 @_exported import protocol RaftoralProtobuf.ProtobufMapped
 import RaftoralRaft
@@ -21,15 +23,15 @@ import RaftoralReactor
 @_exported import class RaftoralTelemetry.MetricsRegistry
 import RaftoralTransport
 @_exported import enum RaftoralTransport.GRPCCode
-import RaftoralWorkflow
-@_exported import struct RaftoralWorkflow.WorkflowRegistry
+import RaftoralRuntime
+@_exported import struct RaftoralRuntime.WorkflowRegistry
 import RaftoralBase
 
 // MARK: - Nodes
 
 public typealias Node = RaftoralNode.Node
-public typealias NodeError = RaftoralNode.NodeError
-public typealias StartEvent = RaftoralNode.StartEvent
+public typealias NodeError = RaftoralCluster.NodeError
+public typealias StartEvent = RaftoralCluster.StartEvent
 public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer
 public typealias ClusterView = RaftoralClusterClient.ClusterView
 public typealias EventLoop = RaftoralReactor.EventLoop
@@ -61,25 +63,25 @@ public typealias WorkflowLimits = RaftoralBase.WorkflowLimits
 
 // MARK: - Workflows
 
-public typealias Workflow = RaftoralWorkflow.Workflow
-public typealias TypedWorkflowContext = RaftoralWorkflow.TypedWorkflowContext
-public typealias WorkflowSignal = RaftoralWorkflow.WorkflowSignal
-public typealias QueryDefinition = RaftoralWorkflow.QueryDefinition
-public typealias UpdateDefinition = RaftoralWorkflow.UpdateDefinition
-public typealias WorkflowSaga = RaftoralWorkflow.WorkflowSaga
-public typealias WorkflowContext = RaftoralWorkflow.WorkflowContext
-public typealias WorkflowVariable = RaftoralWorkflow.WorkflowVariable
-public typealias WorkflowFailure = RaftoralWorkflow.WorkflowFailure
-public typealias WorkflowMisuse = RaftoralWorkflow.WorkflowMisuse
-public typealias WorkflowStatus = RaftoralWorkflow.WorkflowStatus
-public typealias StepExecutor = RaftoralWorkflow.StepExecutor
-public typealias StepFailed = RaftoralWorkflow.StepFailed
-public typealias StepTimedOut = RaftoralWorkflow.StepTimedOut
-public typealias StepToken = RaftoralWorkflow.StepToken
-public typealias RetryPolicy = RaftoralWorkflow.RetryPolicy
-public typealias NonRetryable = RaftoralWorkflow.NonRetryable
-public typealias TraceContext = RaftoralWorkflow.TraceContext
-public typealias Payload = RaftoralWorkflow.Payload
+public typealias Workflow = RaftoralRuntime.Workflow
+public typealias TypedWorkflowContext = RaftoralRuntime.TypedWorkflowContext
+public typealias WorkflowSignal = RaftoralRuntime.WorkflowSignal
+public typealias QueryDefinition = RaftoralRuntime.QueryDefinition
+public typealias UpdateDefinition = RaftoralRuntime.UpdateDefinition
+public typealias WorkflowSaga = RaftoralRuntime.WorkflowSaga
+public typealias WorkflowContext = RaftoralRuntime.WorkflowContext
+public typealias WorkflowVariable = RaftoralRuntime.WorkflowVariable
+public typealias WorkflowFailure = RaftoralRuntime.WorkflowFailure
+public typealias WorkflowMisuse = RaftoralRuntime.WorkflowMisuse
+public typealias WorkflowStatus = RaftoralBase.WorkflowStatus
+public typealias StepExecutor = RaftoralRuntime.StepExecutor
+public typealias StepFailed = RaftoralRuntime.StepFailed
+public typealias StepTimedOut = RaftoralRuntime.StepTimedOut
+public typealias StepToken = RaftoralRuntime.StepToken
+public typealias RetryPolicy = RaftoralRuntime.RetryPolicy
+public typealias NonRetryable = RaftoralRuntime.NonRetryable
+public typealias TraceContext = RaftoralBase.TraceContext
+public typealias Payload = RaftoralBase.Payload
 public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of docs/reference/wire.md
@@ -113,13 +115,13 @@ public typealias ListWorkflowsRequest = RaftoralMessages.ListWorkflowsRequest
 public typealias ListWorkflowsResponse = RaftoralMessages.ListWorkflowsResponse
 public typealias WorkflowSummary = RaftoralMessages.WorkflowSummary
 public typealias CheckpointSummary = RaftoralMessages.CheckpointSummary
-public typealias PutRequest = RaftoralWorkflow.PutRequest
+public typealias PutRequest = RaftoralMessages.PutRequest
 public typealias PutResponse = RaftoralMessages.PutResponse
 public typealias GetRequest = RaftoralMessages.GetRequest
 public typealias GetResponse = RaftoralMessages.GetResponse
-public typealias DeleteRequest = RaftoralWorkflow.DeleteRequest
+public typealias DeleteRequest = RaftoralMessages.DeleteRequest
 public typealias DeleteResponse = RaftoralMessages.DeleteResponse
-public typealias CompareAndSwapRequest = RaftoralWorkflow.CompareAndSwapRequest
+public typealias CompareAndSwapRequest = RaftoralMessages.CompareAndSwapRequest
 public typealias CompareAndSwapResponse = RaftoralMessages.CompareAndSwapResponse
 public typealias ClusterStatusRequest = RaftoralMessages.ClusterStatusRequest
 public typealias ClusterStatusResponse = RaftoralMessages.ClusterStatusResponse

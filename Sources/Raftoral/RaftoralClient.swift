@@ -1,12 +1,12 @@
-import RaftoralClusterClient
-import RaftoralNode
+import RaftoralAccess
 import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralReactor
+import RaftoralRuntime
 import RaftoralStorage
-import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
 
 /// A cluster that runs elsewhere, over the network. Sendable: its calls hop to its loop.
 ///

@@ -1,5 +1,7 @@
+import RaftoralBase
 import RaftoralMessages
-import RaftoralWorkflow
+import RaftoralReactor
+import RaftoralRuntime
 
 /// Which runs could not continue with other code.
 public struct ReplayReport: Sendable {

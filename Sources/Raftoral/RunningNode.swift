@@ -1,12 +1,13 @@
 import Logging
-import RaftoralNode
+import RaftoralAccess
 import RaftoralBase
-import RaftoralReactor
-import RaftoralStorage
-import Synchronization
+import RaftoralCluster
 import RaftoralMessages
+import RaftoralNode
+import RaftoralReactor
+import RaftoralRuntime
 import RaftoralTransport
-import RaftoralWorkflow
+import Synchronization
 
 /// A node that runs inside this program. Sendable: its calls hop to its loop, without going over the network.
 ///

@@ -1,8 +1,6 @@
 import Logging
 import RaftoralAccess
-import RaftoralNode
 import RaftoralBase
-import RaftoralReactor
 import RaftoralTelemetry
 import RaftoralTransport
 

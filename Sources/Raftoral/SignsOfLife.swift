@@ -1,10 +1,12 @@
 import Logging
-import RaftoralClusterClient
-import RaftoralNode
+import RaftoralAccess
 import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralReactor
 import RaftoralStorage
-import RaftoralMessages
+import RaftoralTelemetry
 
 /// Speaks for a node whose loop is blocked by a step, over connections of its own: silent, the node would lose its runs to
 /// others, and the same step would block them, too.

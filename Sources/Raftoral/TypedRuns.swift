@@ -1,6 +1,6 @@
+import RaftoralBase
 import RaftoralMessages
-import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What to do when a workflow id has a run that is not over.
 public enum ExistingRun: Sendable {

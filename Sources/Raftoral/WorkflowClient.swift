@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralRuntime
 import RaftoralTransport
-import RaftoralWorkflow
 
 /// Whoever can start workflows and await them: a node in this program (`RunningNode`), or a connection to a cluster
 /// elsewhere (`RaftoralClient`).

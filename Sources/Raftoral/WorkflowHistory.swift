@@ -1,8 +1,10 @@
 import FoundationEssentials
+import RaftoralAccess
 import RaftoralBase
 import RaftoralMessages
+import RaftoralModel
 import RaftoralReactor
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What a run of a Swift workflow has recorded, to replay it with other code: as the cluster describes it, or from a file that
 /// `raftoral workflow describe ID --output json` has written.

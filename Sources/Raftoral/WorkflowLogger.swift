@@ -1,5 +1,5 @@
 import Logging
-import RaftoralWorkflow
+import RaftoralRuntime
 
 extension WorkflowContext {
     /// For lines of the workflow's code. They name the workflow and the run, and appear once for each execution of the code: what a
@@ -39,4 +39,9 @@ private struct ReplayAwareHandler: LogHandler {
         guard !context.isReplaying else { return }
         base.handler.log(event: event)
     }
+}
+
+extension Logger.MetadataProvider {
+    /// Adds the trace of the run whose code logs: for `LoggingSystem.bootstrap(_:metadataProvider:)`.
+    public static let workflowTrace = Logger.MetadataProvider { TraceContext.current?.logMetadata ?? [:] }
 }

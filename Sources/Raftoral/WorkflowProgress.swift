@@ -1,7 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
-import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What a run reports while it continues: `for try await progress in run.progress`.
 public struct WorkflowProgress<W: Workflow>: AsyncSequence, Sendable {

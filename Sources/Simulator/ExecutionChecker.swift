@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// What has to hold of the workflows that SDK workers advance, whichever worker did it.

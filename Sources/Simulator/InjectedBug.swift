@@ -1,5 +1,6 @@
-@_spi(Injected) import RaftoralNode
 import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import RaftoralNode
 @_spi(Injected) import RaftoralRaft
 
 /// A known mistake, and the kind of weather in which it shows. The hunter is hunted with these: each has to be caught

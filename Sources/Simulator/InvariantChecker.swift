@@ -1,8 +1,10 @@
 import Glibc
-@_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+import RaftoralModel
+@_spi(Simulation) import RaftoralNode
 import RaftoralRaft
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// A rule that did not hold.
 public struct Violation: Sendable, Equatable, CustomStringConvertible {
@@ -250,8 +252,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             highestApplied[entry.group] = max(highestApplied[entry.group] ?? 0, entry.entry.index)
             checkDurable(entry)
         }
-        guard let runs = entry.runs else { return }
-        for effect in entry.effects { observe(effect, runs, entry) }
+        guard let (runs, effects) = entry.takeRuns() else { return }
+        for effect in effects { observe(effect, runs, entry) }
     }
 
     /// The first time that an entry is applied anywhere, a majority has to have it on disk: of the voters by which a

@@ -1,5 +1,3 @@
-import RaftoralBase
-
 public enum LinearizabilityVerdict: Equatable, Sendable {
     case linearizable
     /// No order of the operations on `key` explains what their clients saw. The longest prefix that could be explained

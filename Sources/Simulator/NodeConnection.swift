@@ -1,6 +1,4 @@
 import RaftoralBase
-import RaftoralMessages
-import RaftoralNode
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

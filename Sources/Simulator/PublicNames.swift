@@ -2,21 +2,21 @@
 // module Raftoral, one name of each module is imported as it is, so that the members of all its types are seen.
 @_exported import struct RaftoralBase.HostPort
 import RaftoralBase
-import RaftoralWorkflow
-@_exported import struct RaftoralWorkflow.WorkflowRegistry
+import RaftoralRuntime
+@_exported import struct RaftoralRuntime.WorkflowRegistry
 
-public typealias WorkflowContext = RaftoralWorkflow.WorkflowContext
-public typealias WorkflowVariable = RaftoralWorkflow.WorkflowVariable
-public typealias WorkflowFailure = RaftoralWorkflow.WorkflowFailure
-public typealias WorkflowMisuse = RaftoralWorkflow.WorkflowMisuse
-public typealias WorkflowStatus = RaftoralWorkflow.WorkflowStatus
-public typealias StepExecutor = RaftoralWorkflow.StepExecutor
-public typealias StepFailed = RaftoralWorkflow.StepFailed
-public typealias StepToken = RaftoralWorkflow.StepToken
-public typealias RetryPolicy = RaftoralWorkflow.RetryPolicy
-public typealias NonRetryable = RaftoralWorkflow.NonRetryable
-public typealias TraceContext = RaftoralWorkflow.TraceContext
-public typealias Payload = RaftoralWorkflow.Payload
+public typealias WorkflowContext = RaftoralRuntime.WorkflowContext
+public typealias WorkflowVariable = RaftoralRuntime.WorkflowVariable
+public typealias WorkflowFailure = RaftoralRuntime.WorkflowFailure
+public typealias WorkflowMisuse = RaftoralRuntime.WorkflowMisuse
+public typealias WorkflowStatus = RaftoralBase.WorkflowStatus
+public typealias StepExecutor = RaftoralRuntime.StepExecutor
+public typealias StepFailed = RaftoralRuntime.StepFailed
+public typealias StepToken = RaftoralRuntime.StepToken
+public typealias RetryPolicy = RaftoralRuntime.RetryPolicy
+public typealias NonRetryable = RaftoralRuntime.NonRetryable
+public typealias TraceContext = RaftoralBase.TraceContext
+public typealias Payload = RaftoralBase.Payload
 public typealias RunID = RaftoralBase.RunID
 public typealias Limits = RaftoralBase.Limits
 public typealias Nanoseconds = RaftoralBase.Nanoseconds

@@ -1,6 +1,5 @@
 import Foundation
-import RaftoralBase
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// A saga that waits for signals and has children. Clients send signals, and cancel some of its runs.
 enum Purchase {

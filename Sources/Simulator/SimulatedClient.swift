@@ -1,10 +1,11 @@
-@_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
 import RaftoralClusterClient
+import RaftoralEngine
 import RaftoralMessages
+@_spi(Simulation) import RaftoralNode
 import RaftoralProtobuf
 import RaftoralTransport
-import RaftoralWorkflow
 
 /// A program on a machine of its own that starts workflows, waits for their results, and reads and writes variables,
 /// through whichever node it happens to ask. One operation at a time; a second of them per client runs at the same time.

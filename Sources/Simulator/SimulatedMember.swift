@@ -1,8 +1,8 @@
 import Logging
-@_spi(Injected) @_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Injected) @_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralNode
 import RaftoralStorageTesting
-import RaftoralWorkflow
 
 /// One machine that may run a node: its disk, which outlives crashes, and the node's present life.
 final class SimulatedMember {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralStorageTesting
+import RaftoralEngine
 
 /// A machine that runs an SDK worker, one life after the other.
 final class SimulatedWorker {

@@ -1,5 +1,5 @@
+@_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
-import RaftoralBase
 
 /// The SDK workers of one simulation, and the client whose workflows they advance.
 final class SimulatedWorkers {

@@ -1,6 +1,6 @@
 import Foundation
 import RaftoralBase
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What the bodies of steps did to the world outside of the cluster. Each execution gives another number, so that a
 /// recorded result names the execution that it came from.

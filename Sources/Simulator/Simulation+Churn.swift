@@ -1,7 +1,7 @@
-@_spi(Simulation) import RaftoralNode
 import RaftoralBase
-import RaftoralRaft
+@_spi(Simulation) import RaftoralCluster
 import RaftoralMessages
+@_spi(Simulation) import RaftoralNode
 
 // Membership churn: nodes come, go, are lost and replaced, move, and hand over, while machines crash and clients write.
 // Operators do what operators may: they begin the next removal when the last one is done, take no machine away that a

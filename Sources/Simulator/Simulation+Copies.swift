@@ -1,6 +1,7 @@
 import Logging
-@_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralNode
 import RaftoralStorageTesting
 
 /// A copy of a machine's disk that starts as the node that it was copied from. One at a time.

@@ -1,5 +1,6 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
 import RaftoralStorage
 import RaftoralMessages
 

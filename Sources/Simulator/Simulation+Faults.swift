@@ -1,5 +1,6 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
 import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralProtobuf

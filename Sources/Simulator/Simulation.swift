@@ -1,8 +1,8 @@
-@_spi(Injected) @_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Injected) @_spi(Simulation) import RaftoralCluster
+@_spi(Simulation) import RaftoralNode
 @_spi(Injected) import RaftoralRaft
-import RaftoralStorage
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What came of one run.
 public struct SimulationOutcome: Sendable {

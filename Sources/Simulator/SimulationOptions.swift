@@ -1,7 +1,8 @@
-@_spi(Injected) import RaftoralNode
 import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import RaftoralNode
 @_spi(Injected) import RaftoralRaft
-import RaftoralWorkflow
+import RaftoralRuntime
 
 /// What one run of the simulation does, besides what its seed decides.
 public struct SimulationOptions: Sendable {

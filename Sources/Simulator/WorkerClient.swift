@@ -1,7 +1,5 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralNode
-import RaftoralStorageTesting
 import RaftoralTemporalMessages
 import RaftoralTransport
 

@@ -1,6 +1,5 @@
 import RaftoralBase
-import RaftoralMessages
-import RaftoralNode
+import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -41,3 +41,8 @@ public final class RateLimitedLogger {
         }
     }
 }
+
+extension TraceContext {
+    /// As log lines name it: what OpenTelemetry calls the fields, too.
+    public var logMetadata: Logger.Metadata { ["trace_id": "\(traceID)", "span_id": "\(parentID)"] }
+}

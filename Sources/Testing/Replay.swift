@@ -1,7 +1,5 @@
 import Raftoral
-import RaftoralBase
 import RaftoralReactor
-import RaftoralStorage
 
 /// The code does not take the way that the history has recorded.
 public struct ReplayDiverged: Error, CustomStringConvertible {

@@ -1,7 +1,9 @@
 import Logging
 import Raftoral
 import RaftoralBase
-import RaftoralNode
+import RaftoralCluster
+import RaftoralReactor
+import RaftoralStorage
 
 /// Runs `body` with a cluster of one node in this process, which keeps nothing, and whose time the test advances.
 ///
@@ -82,10 +84,10 @@ public final class TestTime: Sendable {
             let remaining = rest
             rest -= try await node.call { node in
                 let workflows = clocks.value.workflows
-                let next = node.millisecondsToNextDeadline.map { Nanoseconds.milliseconds(UInt64($0)) }
+                let next = node.workflows.millisecondsToNextDeadline.map { Nanoseconds.milliseconds(UInt64($0)) }
                 let leap = min(remaining, next ?? .max, workflows.timeToNextDeadline ?? .max)
                 workflows.leap(leap)
-                node.timeHasPassed()
+                node.workflows.timeHasPassed()
                 return leap
             }
         } while rest > 0
@@ -94,7 +96,7 @@ public final class TestTime: Sendable {
 
     private func waitUntilAllRest(_ node: RunningNode, _ patience: Duration) async throws {
         let end = ContinuousClock.now + patience
-        while try await !node.call({ $0.isAtRest }) {
+        while try await !node.call({ $0.workflows.isAtRest }) {
             guard ContinuousClock.now < end else { throw TestClusterBusy(patience: patience) }
             try await Task.sleep(for: .milliseconds(1))
         }

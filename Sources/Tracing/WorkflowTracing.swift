@@ -1,4 +1,5 @@
-import RaftoralWorkflow
+import RaftoralBase
+import RaftoralRuntime
 import Tracing
 
 /// Traces of workflows by swift-distributed-tracing.

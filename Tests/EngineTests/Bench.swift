@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralTemporalMessages
-import RaftoralWorkflow
+import RaftoralMessages
+import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
@@ -10,7 +11,6 @@ final class Bench {
     let machine = ExecutionMachine(group: .firstWorkflows)
     var now: Int64 = 1_000_000
     private var index: LogIndex = 0
-    var limits = WorkflowLimits()
     private(set) var effects: [ExecutionEffect] = []
 
     /// With the rules of this protocol level.
@@ -22,7 +22,7 @@ final class Bench {
     func apply(_ command: ExecutionCommand, offers: [TaskOffer] = []) -> ExecutionResult {
         index = LogIndex(rawValue: index.rawValue + 1)
         let context = ApplyContext(group: .firstWorkflows, index: index, timeMilliseconds: now)
-        let (result, effects) = machine.apply(command, context, limits, offers: offers)
+        let (result, effects) = machine.apply(command, context, offers: offers)
         self.effects = effects
         return result
     }
@@ -226,4 +226,13 @@ extension Temporal.Message {
     }
 
     static func rejection(_ id: String) -> Self { Self(id, "Rejection", Temporal.Rejection(failure: [9]).encoded()) }
+}
+
+extension ExecutionMachine {
+    /// As a node reads it from its store.
+    func reloaded() throws -> ExecutionMachine {
+        let copy = ExecutionMachine(group: group, limits: limits)
+        try copy.restore(takeChanges(isWhole: true).changed, newestForgotten: newestForgotten)
+        return copy
+    }
 }

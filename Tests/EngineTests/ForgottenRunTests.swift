@@ -10,7 +10,7 @@ final class ForgottenRunTests: XCTestCase {
 
     /// Run 1 has ended first, so that its end is the first to be forgotten.
     private func forget() {
-        bench.limits.endedCountMax = 1
+        bench.machine.limits.endedCountMax = 1
         bench.start(requestID: "r")
         bench.terminate()
         bench.now += 61_000
@@ -68,13 +68,13 @@ final class ForgottenRunTests: XCTestCase {
             bench.apply(
                 .start(.init(runID: id, request: bench.request, function: .init(version: 1, owner: 1, epoch: 1))))
         }
-        bench.limits.endedCountMax = 1
+        bench.machine.limits.endedCountMax = 1
         bench.terminate()
         bench.now += 61_000
         bench.start(requestID: "other")
         bench.terminate()
         XCTAssertEqual(bench.machine.newestForgotten, 2)
-        let reloaded = try ExecutionMachine(group: .firstWorkflows, bench.machine.takeChanges(isWhole: true).changed)
+        let reloaded = try bench.machine.reloaded()
         XCTAssertEqual(reloaded.functionsByRequest, bench.machine.functionsByRequest)
     }
 }

@@ -12,7 +12,7 @@ final class FullClusterTests: XCTestCase {
 
     /// Starts are refused afterwards.
     override func setUp() {
-        bench.limits.stateByteCountMax = 2_000_000
+        bench.machine.limits.stateByteCountMax = 2_000_000
         bench.start()
         bench.request.input = large
         while case .started = bench.start("w\(count)", requestID: "r\(count)") { count += 1 }
@@ -45,7 +45,7 @@ final class FullClusterTests: XCTestCase {
         for number in 0..<count {
             guard case .started = start("next\(number)", requestID: "") else { return XCTFail("start \(number)") }
         }
-        XCTAssertLessThan(bench.machine.byteCount, bench.limits.stateByteCountMax + 2 * large.count)
+        XCTAssertLessThan(bench.machine.byteCount, bench.machine.limits.stateByteCountMax + 2 * large.count)
     }
 
     func test_theStartOfARunThatLeftMemoryEarlyIsNotRepeated() {
@@ -60,9 +60,9 @@ final class FullClusterTests: XCTestCase {
     }
 
     func test_theLeaderIsAskedForAnEntryWhenEndedRunsAreDueToLeave() throws {
-        bench.limits.endedByteCountMax = 300_000
+        bench.machine.limits.endedByteCountMax = 300_000
         terminateAll()
-        var due: Int64? { bench.machine.housekeepingMilliseconds(bench.limits, otherByteCount: 0) }
+        var due: Int64? { bench.machine.housekeepingMilliseconds }
         XCTAssertGreaterThan(try XCTUnwrap(due), bench.now + 60_000)
         bench.now = try XCTUnwrap(due)
         bench.apply(.advance(.init(run: 0)))
@@ -100,6 +100,6 @@ final class FullClusterTests: XCTestCase {
         fillTheLastEighth()
         terminateAll()
         XCTAssertNotNil(bench.machine.run(workflowID: "w1"))
-        XCTAssertLessThan(bench.machine.byteCount, bench.limits.stateByteCountMax)
+        XCTAssertLessThan(bench.machine.byteCount, bench.machine.limits.stateByteCountMax)
     }
 }

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralTemporalMessages
-import RaftoralWorkflow
+import RaftoralMessages
+import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
@@ -8,12 +9,10 @@ import XCTest
 /// Updates of functions inside nodes: each is answered once, by the place that took it.
 final class FunctionUpdateTests: XCTestCase {
     private var machine = ExecutionMachine(group: 1)
-    private var limits = WorkflowLimits()
     private var index: LogIndex = 0
     private var run = RunID(group: 1, index: 1)
 
     override func setUp() {
-        machine.keepFunctions()
         run = RunID(group: 1, index: 1)
         let start = Command.Start(
             workflowID: "w", type: "order", version: 1, input: Payload(data: []), owner: 2, ownerIncarnation: 1)
@@ -26,14 +25,14 @@ final class FunctionUpdateTests: XCTestCase {
     }
 
     @discardableResult
-    private func apply(_ command: Command) -> CommandResult { machine.apply(command, context, limits).result }
+    private func apply(_ command: Command) -> CommandResult { machine.apply(command, context).result }
 
     private func update(_ id: String, _ name: String, _ argument: String) -> ExecutionResult {
         let input = Temporal.Input(name: name, args: Payload(data: Array(argument.utf8)).list)
         let request = Temporal.UpdateWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w"),
             request: .init(meta: .init(updateID: id), input: input.encoded()))
-        return machine.apply(.update(.init(request: request)), context, limits).result
+        return machine.apply(.update(.init(request: request)), context).result
     }
 
     private func wait(_ position: UInt32, _ name: String, milliseconds: UInt64 = 0) {
@@ -67,9 +66,7 @@ final class FunctionUpdateTests: XCTestCase {
 
     /// Whoever reads the run from a store goes on from the same place.
     private func restore() throws {
-        machine = try ExecutionMachine(
-            group: 1, machine.takeChanges(isWhole: true).changed, newestForgotten: machine.newestForgotten)
-        machine.keepFunctions()
+        machine = try machine.reloaded()
     }
 
     func test_eachUpdateGoesToThePlaceThatWaitsForItsName() throws {
@@ -105,7 +102,7 @@ final class FunctionUpdateTests: XCTestCase {
         wait(0, "address")
         let signal = Temporal.SignalWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w"), signalName: "address")
-        XCTAssertEqual(machine.apply(.signal(.init(request: signal)), context, limits).result, .done)
+        XCTAssertEqual(machine.apply(.signal(.init(request: signal)), context).result, .done)
         XCTAssertEqual(machine.function(run)?.record(at: 0)?.isPending, true)
     }
 
@@ -117,19 +114,19 @@ final class FunctionUpdateTests: XCTestCase {
     }
 
     func test_aSignalThatAFullHistoryRefusedIsRefusedAgain() {
-        limits.historyByteCountPerRunMax = 1000
+        machine.limits.historyByteCountPerRunMax = 1000
         let signal = Temporal.SignalWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w"), signalName: "s",
             input: Payload(data: .init(repeating: 49, count: 1000)).list, requestID: "r")
         for _ in 0..<2 {
-            let result = machine.apply(.signal(.init(request: signal)), context, limits).result
+            let result = machine.apply(.signal(.init(request: signal)), context).result
             guard case .refused(.invalid) = result else { return XCTFail("\(result)") }
         }
     }
 
     func test_aFullStateTakesOnlyRepeatedUpdates() {
         XCTAssertEqual(update("a", "address", "1"), .updating(1))
-        limits.stateByteCountMax = machine.byteCount
+        machine.limits.stateByteCountMax = machine.byteCount
         XCTAssertEqual(update("a", "address", "1"), .updating(1))
         guard case .refused(.exhausted) = update("b", "address", "1") else { return XCTFail("it is taken") }
     }
@@ -162,7 +159,7 @@ final class FunctionUpdateTests: XCTestCase {
     }
 
     func test_aFullHistoryTakesNoUpdate() {
-        limits.historyByteCountPerRunMax = 1000
+        machine.limits.historyByteCountPerRunMax = 1000
         let refused = update("a", "address", String(repeating: "1", count: 1000))
         guard case .refused(.invalid(let reason)) = refused else { return XCTFail("\(refused)") }
         XCTAssertTrue(reason.contains("no space for the update"), reason)

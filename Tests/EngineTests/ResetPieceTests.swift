@@ -10,7 +10,7 @@ final class ResetPieceTests: XCTestCase {
     private var bytes: [UInt8] = []
 
     override func setUp() {
-        bench.limits.endedCountMax = 1
+        bench.machine.limits.endedCountMax = 1
         bench.start()
         bench.complete(bench.take())
         bench.signal("s")

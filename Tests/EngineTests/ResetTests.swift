@@ -212,7 +212,7 @@ final class ResetTests: XCTestCase {
             workflowExecution: first.execution, workflowTaskFinishEventID: 9)
         bench.apply(.reset(.init(runID: "second", request: request)))
         XCTAssertEqual(bench.events.suffix(2), ["childWorkflowExecutionCompleted", "workflowTaskScheduled"])
-        bench.limits.endedCountMax = 1
+        bench.machine.limits.endedCountMax = 1
         bench.now += 61_000
         bench.terminate()
         let stored = ForgottenRun(base: first)

@@ -121,7 +121,7 @@ final class RunTests: XCTestCase {
     }
 
     func test_endedRunsAreForgottenInTheOrderOfTheirEnds() {
-        bench.limits.endedCountMax = 2
+        bench.machine.limits.endedCountMax = 2
         for number in 0..<5 {
             bench.start("w\(number)", requestID: "\(number)")
             let execution = Temporal.WorkflowExecution(workflowID: "w\(number)")
@@ -154,7 +154,8 @@ final class RunTests: XCTestCase {
         bench.end(token)
         bench.signal("more")
         save()
-        let copy = try ExecutionMachine(group: .firstWorkflows, rows.values.sorted { $0.index < $1.index })
+        let copy = ExecutionMachine(group: .firstWorkflows)
+        try copy.restore(rows.values.sorted { $0.index < $1.index })
         let run = try XCTUnwrap(copy.run(workflowID: "w"))
         XCTAssertEqual(run.state, bench.run.state)
         XCTAssertEqual(run.history, bench.run.history)

@@ -1,5 +1,6 @@
 import RaftoralTemporalMessages
-import RaftoralWorkflow
+import RaftoralMessages
+import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
@@ -48,7 +49,7 @@ final class ValidationTests: XCTestCase {
             (signals, nil), (signals + [.signal(to: "x")], .pendingSignalsLimitExceeded),
         ]
         let context = ApplyContext(group: .firstWorkflows, index: 2, timeMilliseconds: bench.now)
-        let change = bench.machine.makeChange(context, bench.limits, otherByteCount: 0)
+        let change = bench.machine.makeChange(context)
         for (commands, cause) in cases {
             XCTAssertEqual(bench.run.problem(in: commands.map { .init(attributes: $0) }, change)?.cause, cause)
         }

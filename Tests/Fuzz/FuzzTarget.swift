@@ -1,14 +1,15 @@
 import Glibc
 import RaftoralBase
 import RaftoralRaft
-import RaftoralWorkflow
+import RaftoralEngine
+import RaftoralLegacy
 
-@testable import RaftoralNode
+@testable import RaftoralCluster
 @testable import RaftoralProtobuf
-@testable import RaftoralSnapshots
 @testable import RaftoralStorage
 @testable import RaftoralMessages
 @testable import RaftoralTransport
+@testable import RaftoralWorkflows
 
 /// What libFuzzer calls. RAFTORAL_FUZZ_TARGET names what gets the bytes; a mistake shows as a trap or a report of the
 /// address sanitizer.
@@ -144,9 +145,13 @@ private func assembleSnapshots(_ bytes: UnsafeRawBufferPointer) {
 
 /// What was put together as the state of a group.
 private func restoreSnapshot(_ bytes: UnsafeRawBufferPointer) {
-    guard let machine = try? WorkflowMachine(snapshot: Array(bytes.dropFirst())) else { return }
-    let again = try? WorkflowMachine(snapshot: Array(bytes.dropFirst()))
-    precondition(again?.hasSameState(as: machine) == true, "the same snapshot gives the same state")
+    func restored() throws -> ExecutionMachine {
+        let engine = ExecutionMachine(group: 1)
+        try LegacyState(nil, in: engine).restore(snapshotFile: Array(bytes.dropFirst()), in: engine)
+        return engine
+    }
+    guard let engine = try? restored() else { return }
+    precondition((try? restored())?.hasSameState(as: engine) == true, "the same snapshot gives the same state")
 }
 
 /// The bytes as the one record of a batch, with length and checksum put right, which the fuzzer would never guess.

@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralMessages
-import RaftoralWorkflow
 import XCTest
 
 /// Bytes that Google's Python implementation made from the same .proto files.

@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralProtobuf
 import RaftoralRaft
 import RaftoralMessages
-import RaftoralWorkflow
 import XCTest
 
 /// Whatever the bytes, decoding ends in a value or in a `DecodingFailure`.

@@ -1,7 +1,6 @@
 import RaftoralBase
 import RaftoralRaft
 import RaftoralMessages
-import RaftoralWorkflow
 
 /// Draws field values from a seed.
 struct RandomValues {

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralMessages
-import RaftoralWorkflow
 import XCTest
 
 final class MessagesRoundTripTests: XCTestCase {

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralRaft
 import XCTest
 
+@testable import RaftoralCluster
 @testable import RaftoralMessages
 
 /// Plain messages of Raft are read and written without the generated structs: both ways have to agree.

@@ -48,7 +48,7 @@ def token_text(task):
 
 
 def result_fields(answer):
-    """What the answer says about the result of its entry. Tests/NodeTests/ReleasedLogTests.swift has the same words."""
+    """What the answer says about the result of its entry. Tests/LegacyTests/ReleasedLogTests.swift has the same words."""
     if isinstance(answer, grpc.RpcError):
         return {"status": str(answer.code().value[0])}
     has = answer.DESCRIPTOR.fields_by_name

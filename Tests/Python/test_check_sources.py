@@ -1,4 +1,4 @@
-"""scripts/check_sources.py finds each kind of mistake in source files."""
+"""scripts/check_sources.py and check_imports.py find each kind of mistake in source files."""
 
 import subprocess
 import sys
@@ -16,12 +16,12 @@ SOUND = {
 }
 
 
-def check(folder, files):
+def check(folder, files, script="check_sources.py"):
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     done = subprocess.run(
-        [sys.executable, REPOSITORY / "scripts/check_sources.py", folder], capture_output=True, text=True, check=False
+        [sys.executable, REPOSITORY / "scripts" / script, folder], capture_output=True, text=True, check=False
     )
     return done.returncode, done.stderr
 
@@ -47,3 +47,20 @@ def test_sound_sources_pass(tmp_path):
 def test_a_mistake_is_named(tmp_path, name, old, new, message):
     code, printed = check(tmp_path, SOUND | {name: SOUND.get(name, "").replace(old, new)})
     assert code == 1 and message in printed
+
+
+@pytest.mark.parametrize(
+    ("code", "message"),
+    [
+        ("import RaftoralBase\nimport RaftoralRaft\n", ""),
+        ("import RaftoralRaft\n@_spi(Injected) import RaftoralEngine\n", "A.swift:2: Cluster may not import Engine"),
+        ("", "no file of Cluster imports Raft"),
+        ("import RaftoralRaft\nuv_run(loop)\n", "outside of Reactor"),
+        ("import RaftoralRaft\ntry! open()\n", "'try!' traps"),
+        ("import RaftoralRaft\nlogger.info(line)\n", "passes the rate limit"),
+    ],
+)
+def test_imports_and_calls_follow_the_rules(tmp_path, code, message):
+    files = {"Package.swift": 'let imports: KeyValuePairs = [\n    "Cluster":\n        "Raft",\n]\n', "Sources/Cluster/A.swift": code}
+    status, printed = check(tmp_path, files, "check_imports.py")
+    assert status == bool(message) and message in printed

@@ -119,7 +119,7 @@ def check_sleeper(node, processes, name):
     with sqlite3.connect(processes.directory / name) as file:
         [(due, pending)] = file.execute(
             "SELECT fire_at_ms, records.pending FROM steps JOIN"
-            " (SELECT * FROM records UNION ALL SELECT * FROM function_records) AS records USING (run, position)"
+            " function_records AS records USING (run, position)"
             " WHERE workflow_id = 'sleeper-1' AND records.kind = 'timer'")
     file.close()
     assert pending and 0 <= due - sleeper.checkpoints[-1].recorded_milliseconds - TEN_YEARS_MS < 1000
@@ -147,19 +147,17 @@ def check_requests(node, stored):
     check_variables(node)
 
 
-def upgrade(node, processes):
-    """From here on all runs are in the present format, those that run at the moment included."""
+def test_cluster_upgrade_still_makes_a_backup_and_waits(processes, node):
     code, out, err = processes.run("cluster", "upgrade", "--backup", "before.sqlite", "--address", node.address)
     assert code == 0 and "✓ all workflows" in out, out + err
     with sqlite3.connect(processes.directory / "before.sqlite") as file:
-        assert file.execute("SELECT count(*) FROM runs WHERE workflow_id = 'sleeper-1'").fetchone() == (1,)
+        assert file.execute("SELECT count(*) FROM function_runs WHERE workflow_id = 'sleeper-1'").fetchone() == (1,)
     file.close()
 
 
-@pytest.mark.parametrize("is_upgraded", [False, True])
-def test_what_the_first_release_has_stored_opens_whole(processes, stored, node, is_upgraded):
-    if is_upgraded:
-        upgrade(node, processes)
+def test_what_the_first_release_has_stored_opens_whole(processes, stored, node):
+    # Only a converted run takes signals.
+    node.workflows.SignalWorkflow(pb.SignalWorkflowRequest(workflow_id="sleeper-1", name="hello"), timeout=60)
     check_variables(node)
     check_requests(node, stored)
     check_workflows(node, stored)

@@ -76,3 +76,20 @@ def test_a_field_that_is_always_sent_keeps_its_type(generate):
 def test_a_field_that_cannot_be_always_sent_is_refused(generate, rule, problem):
     error, _ = generate("message Task { bytes token = 1; optional bytes history = 2; }", f"{TABLE}[some.always_sent]\n{rule}\n")
     assert problem in error
+
+
+@pytest.mark.parametrize(
+    ("rows", "problem"),
+    [
+        ("", "/some.Shop/Buy has no role"),
+        ('all = { role = "reader" }', "give each method its own"),
+        ('Buy = { role = "reader", leader = true }', "unknown column 'leader'"),
+        ('Buy = { role = "reader" }\nSell = { role = "reader" }', "has no rpc Sell"),
+    ],
+)
+def test_each_method_needs_its_own_role(generate, tmp_path, rows, problem):
+    generate("message Order {}\nservice Shop { rpc Buy(Order) returns (Order); }")
+    (tmp_path / "methods.toml").write_text(f'["some.Shop"]\n{rows}\n')
+    command = [sys.executable, GENERATOR / "methods.py", tmp_path / "descriptors", tmp_path / "methods.toml"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert result.returncode == 1 and problem in result.stderr

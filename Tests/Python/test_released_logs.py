@@ -1,5 +1,5 @@
 """Logs that released programs have written lead to the histories, descriptions and variables that these programs have shown.
-Tests/NodeTests/ReleasedLogTests.swift compares the results of the same entries."""
+Tests/LegacyTests/ReleasedLogTests.swift compares the results of the same entries."""
 
 import base64
 
@@ -16,12 +16,24 @@ CORRECTED = {"update e\u0301 of equivalent requests"}
 def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
     unpack(RELEASES / log / "data.tar.xz", processes.directory)
     caller = Caller(processes.node("--data-dir", "data").wait_until_running())
+    views = read_json(RELEASES / log / "views.json.gz")
+    listed_counts = [len(view["answer"]["executions"]) for view in views if view["method"].endswith(".ListWorkflowExecutions")]
+
+    def ask(view):
+        answer = caller.view(view["method"], base64.b64decode(view["request"]))
+        if view["method"].endswith(".ListWorkflows") and view["about"] == "all" and listed_counts:
+            # 0.2.0 listed evicted runs only in Temporal's API. Now both APIs have them.
+            assert [len(answer["workflows"])] == listed_counts
+            known = {run["run_id"] for run in view["answer"]["workflows"]}
+            answer["workflows"] = [run for run in answer["workflows"] if run["run_id"] in known]
+        return answer
+
     with caller.channel:
         found = [
             f"{view['method'].rsplit('.', 1)[1]} of '{view['about']}': {difference}"
-            for view in read_json(RELEASES / log / "views.json.gz")
+            for view in views
             if view["about"] not in CORRECTED
-            for difference in differences(caller.view(view["method"], base64.b64decode(view["request"])), view["answer"])
+            for difference in differences(ask(view), view["answer"])
         ]
     assert not found, f"{len(found)} differences:\n" + "\n".join(found[:40])
 

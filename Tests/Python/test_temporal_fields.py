@@ -42,7 +42,8 @@ def declared(tmp_path_factory):
 @functools.cache
 def written_code():
     """The hand-written Swift that handles Temporal's API, without comments."""
-    files = [file for folder in ("Engine", "Node/Temporal") for file in (REPOSITORY / "Sources" / folder).glob("*.swift")]
+    folders = ("Engine", "Workflows", "Features", "Router")
+    files = [file for folder in folders for file in (REPOSITORY / "Sources" / folder).rglob("*.swift")]
     return re.sub(r"(^| )//.*", "", "\n".join(file.read_text() for file in files if ".pb." not in file.name), flags=re.MULTILINE)
 
 
@@ -81,8 +82,17 @@ def names_read(message):
     return {name.lower() for name in re.findall(r"\.(\w+)", code) + re.findall(r"\b(\w+)\b(?!:)", extensions)}
 
 
+# The requests whose namespace the router checks.
+ROUTED_BY_NAMESPACE = {
+    f"{name}Request"
+    for name in re.findall(r'/(\w+)",.* hasNamespace: true', (REPOSITORY / "Sources/Generated/Messages/Methods.swift").read_text())
+}
+
+
 def is_read(field):
     """A message that events contain is passed on with all that is declared of it."""
+    if field.name == "namespace" and field.containing_type.name in ROUTED_BY_NAMESPACE:
+        return True
     is_passed_on = f" {field.containing_type.full_name} " in (FOLDER / "history.proto").read_text()
     return is_passed_on or field.name.replace("_", "") in names_read(field.containing_type)
 

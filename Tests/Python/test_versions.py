@@ -11,7 +11,8 @@ import pytest
 import raftoral_pb2 as pb
 import stored_runs
 from nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
-from releases import TEMPORAL_LEVEL
+from releases import RELEASES, TEMPORAL_LEVEL, unpack
+from test_compat import Stored, check_requests, check_workflows
 from test_kill_nine import Load, check_digests, check_results, check_values
 from workflows_in_flight import WorkflowsInFlight
 
@@ -159,6 +160,22 @@ def test_temporal_workflows_outlive_a_rolling_upgrade_and_the_way_back(processes
     flight.finish()
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], stored), PATIENCE))
     flight.check_histories(oldest=nodes[2])
+    check_digests(nodes)
+
+
+def test_workflows_of_the_first_release_are_converted_beside_the_previous_one(processes, previous):
+    stored = Stored(RELEASES / "8b00aee")
+    unpack(stored.folder / "data-directory.tar.gz", previous.directory)
+    first = previous.node("--data-dir", "stopped").wait_until_running()
+    nodes = [first] + [previous.node("--peers", first.address, "--discovery-timeout", 300).wait_until_running() for _ in range(2)]
+    wait_for_voters(first, 3)
+    # A follower proposes the conversion to a leader of the previous version, and can still go back.
+    for version in (processes, previous):
+        exchange(nodes, 1, version)
+        for node in nodes[1::-1]:
+            check_workflows(node, stored)
+            check_requests(node, stored)
+            node.workflows.SignalWorkflow(pb.SignalWorkflowRequest(workflow_id="sleeper-1", name="hello"), timeout=PATIENCE)
     check_digests(nodes)
 
 

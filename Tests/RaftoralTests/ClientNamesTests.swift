@@ -1,8 +1,9 @@
 import Logging
 import Raftoral
 import RaftoralClusterClient
+import RaftoralCluster
 import RaftoralNode
-import RaftoralWorkflow
+import RaftoralRuntime
 import XCTest
 
 /// Names that stand for several nodes, nodes that have several names.

@@ -1,5 +1,6 @@
 import Raftoral
 import RaftoralClusterClient
+import RaftoralCluster
 import RaftoralNode
 import RaftoralBase
 import XCTest

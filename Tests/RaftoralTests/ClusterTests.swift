@@ -1,8 +1,9 @@
 import Raftoral
 import RaftoralClusterClient
+import RaftoralCluster
 import RaftoralNode
-import RaftoralWorkflow
 import RaftoralBase
+import RaftoralRuntime
 import XCTest
 
 /// Three nodes in one process, on one loop.

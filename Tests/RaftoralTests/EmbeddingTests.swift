@@ -1,5 +1,5 @@
 import Raftoral
-import RaftoralWorkflow
+import RaftoralRuntime
 import XCTest
 
 private struct Order: Codable, Sendable {

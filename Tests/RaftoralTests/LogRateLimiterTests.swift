@@ -1,8 +1,8 @@
 import Logging
 import Raftoral
 import RaftoralMessages
-import RaftoralWorkflow
 import RaftoralBase
+import RaftoralRuntime
 import XCTest
 
 /// Lines that others can cause at will are held back, each kind for itself.

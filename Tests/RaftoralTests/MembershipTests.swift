@@ -1,10 +1,11 @@
 import Logging
+@_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 import Raftoral
 import RaftoralClusterClient
 import RaftoralMessages
-import RaftoralWorkflow
 import RaftoralBase
+import RaftoralRuntime
 import XCTest
 
 /// Members that are not what they seem: too old, or never come.

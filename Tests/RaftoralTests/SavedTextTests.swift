@@ -1,5 +1,6 @@
 import Raftoral
 import RaftoralAccess
+import RaftoralCluster
 import RaftoralNode
 import XCTest
 

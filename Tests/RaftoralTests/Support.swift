@@ -4,7 +4,7 @@ import Logging
 import Raftoral
 import RaftoralBase
 import RaftoralReactor
-import RaftoralWorkflow
+import RaftoralRuntime
 import XCTest
 
 /// A test case with one loop on the test's thread, closed after each test, and a check that nothing stays open.

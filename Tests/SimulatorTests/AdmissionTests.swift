@@ -3,9 +3,11 @@ import RaftoralEngine
 import RaftoralStorageTesting
 import RaftoralTemporalMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -22,6 +24,10 @@ final class AdmissionTests: XCTestCase {
         machine.end()
     }
 
+    func test_everyMethodOfTheTableHasAHandler() throws {
+        XCTAssertEqual(try XCTUnwrap(machine.start()).get().cluster.router.unservedPaths, [])
+    }
+
     /// Nil: the call succeeded.
     private func failure(_ path: String, _ request: [UInt8]) -> GRPCStatus? {
         var answer: Result<[UInt8], GRPCStatus>?
@@ -34,7 +40,7 @@ final class AdmissionTests: XCTestCase {
     private func start(level: UInt32, byteCount: Int = 0) throws -> GRPCStatus? {
         machine.protocolLevel = level
         let node = try XCTUnwrap(machine.start()).get()
-        machine.pass { node.membership.state.protocolLevel == level }
+        machine.pass { node.cluster.membership.protocolLevel == level }
         let request = Temporal.StartWorkflowExecutionRequest(
             workflowID: "w", workflowType: .init(name: "t"), taskQueue: .init(name: "q"),
             input: byteCount > 0 ? Payload(data: [UInt8](repeating: 1, count: byteCount)).list : [], requestID: "r")

@@ -1,4 +1,5 @@
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import RaftoralBase
 import RaftoralStorage
 import RaftoralStorageTesting
@@ -6,6 +7,7 @@ import RaftoralMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -67,7 +69,7 @@ final class BackupTests: XCTestCase {
         let disk = FaultDisk(seed: 6)
         disk.setContents("/backup.sqlite", file)
         let outcome = try XCTUnwrap(TestMachine(disk: disk).restore("/backup.sqlite")).get()
-        XCTAssertEqual(outcome.variableCount, 40)
+        XCTAssertEqual(outcome.counts.variables, 40)
         XCTAssertEqual(outcome.identity.nodeID, 2)
         XCTAssertNotEqual(outcome.identity.clusterID, node.node?.clusterID)
         checkRestored(disk)
@@ -107,7 +109,7 @@ final class BackupTests: XCTestCase {
         for round in 0..<3 {
             XCTAssertEqual(
                 node.node?.observedCount(in: .firstWorkflows).runs, 2, "the machine has forgotten four")
-            let forgotten = node.node?.groups[.firstWorkflows]?.executions?.newestForgotten ?? 0
+            let forgotten = node.node?.workflows.engine.newestForgotten ?? 0
             XCTAssertGreaterThan(forgotten, 0, "it knows that there are others")
             let file = try fetch(node, try begin(node))
             XCTAssertEqual(try endedRuns(in: file), expected, "round \(round)")

@@ -2,9 +2,11 @@ import RaftoralBase
 import RaftoralStorageTesting
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -74,15 +76,15 @@ final class BlockedLoopTests: XCTestCase {
         machine.loop.workLatency = .milliseconds(20) ... .milliseconds(20)
         let bound = LoopBound(node, to: machine.loop)
         machine.loop.start { _ = try? await bound.value.put(PutRequest(key: "k", value: [1])) }
-        machine.pass { node.writes.writingSince != nil }
-        XCTAssertNotNil(node.writes.writingSince)
+        machine.pass { node.cluster.writes.writingSince != nil }
+        XCTAssertNotNil(node.cluster.writes.writingSince)
         let end = machine.now + .seconds(5)
         machine.loop.pause()
         machine.pass { machine.now >= end }
         machine.loop.resume()
         machine.pass { machine.value(of: "k") != nil }
         XCTAssertNotNil(machine.value(of: "k"))
-        XCTAssertEqual(node.diskCondition(machine.loop.now), .inOrder)
+        XCTAssertEqual(node.cluster.disk.ownCondition(machine.loop.now), .inOrder)
     }
 
     func test_aShutdownDoesNotWaitForADiskForEver() throws {

@@ -6,6 +6,7 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 

@@ -2,11 +2,14 @@ import RaftoralBase
 import RaftoralStorageTesting
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
+@testable import RaftoralWorkflows
 
 /// Durable waits last as long as they should, whatever happens to the time of day.
 final class ClockTests: XCTestCase {
@@ -91,13 +94,13 @@ final class ClusterTimeTests: ClusterOfThree {
     func test_aRunCanBeTerminatedThroughAnyNode() throws {
         let owner = machines[0]
         owner.begin("w", milliseconds: 3_600_000)
-        XCTAssertEqual(owner.node?.runtimes[.firstWorkflows]?.executingRunCount, 1)
+        XCTAssertEqual(owner.node?.workflows.ownership.runtime.executingRunCount, 1)
         let request = TerminateWorkflowRequest(workflowID: "w", reason: "enough")
         for machine in machines.reversed() {
             let answer = machine.ask { node throws(GRPCStatus) in try await node.terminateWorkflow(request) }
             XCTAssertEqual(try XCTUnwrap(answer).get().status, .terminated)
         }
-        waitUntil("its owner stops") { owner.node?.runtimes[.firstWorkflows]?.executingRunCount == 0 }
+        waitUntil("its owner stops") { owner.node?.workflows.ownership.runtime.executingRunCount == 0 }
         let result = machines[1].ask { node throws(GRPCStatus) in
             try await node.workflowResult(GetWorkflowResultRequest(workflowID: "w"))
         }

@@ -1,8 +1,10 @@
 import RaftoralBase
 import RaftoralStorageTesting
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 

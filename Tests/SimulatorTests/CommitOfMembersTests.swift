@@ -1,6 +1,7 @@
 import RaftoralBase
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -14,7 +15,9 @@ final class CommitOfMembersTests: ClusterOfThree {
         let (applied, voters) = (group.appliedIndex, group.configuration.voters)
         for machine in machines {
             machine.end(losesPower: true)
-            let looked = try ClusterRecovery(dataDirectory: "/data", disk: machine.disk, limits: TestMachine.limits)
+            let looked = try ClusterRecovery(
+                dataDirectory: "/data", machines: Node.machines(limits: TestMachine.limits), disk: machine.disk,
+                limits: TestMachine.limits)
             defer { looked.close() }
             let found = try XCTUnwrap(looked.report.groups.first { $0.group == .firstWorkflows })
             // Nothing but members has changed in this group.

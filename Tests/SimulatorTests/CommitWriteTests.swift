@@ -1,13 +1,14 @@
 import RaftoralBase
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
 /// What is committed is found again after a crash, so that to hear of it is no reason to write.
 final class CommitWriteTests: ClusterOfThree {
     private var writeCounts: [UInt64] {
-        machines.map { $0.node?.metrics.writeSeconds.state.counts.reduce(0, +) ?? 0 }
+        machines.map { $0.node?.cluster.node.metrics.writeSeconds.state.counts.reduce(0, +) ?? 0 }
     }
 
     func test_anEntryIsOneWriteOnEachNode() throws {

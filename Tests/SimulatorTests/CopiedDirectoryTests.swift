@@ -5,6 +5,7 @@ import RaftoralMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 

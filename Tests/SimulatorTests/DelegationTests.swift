@@ -3,9 +3,11 @@ import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -63,7 +65,7 @@ final class DelegationTests: ClusterOfThree {
         XCTAssertEqual(task.activityType?.name, "charge")
         XCTAssertEqual(Payload(list: task.input)?.data, Array("500".utf8))
         XCTAssertEqual(
-            machines[1].node?.groups[.firstWorkflows]?.workflows?.newestRun(workflowID: "a")?.owner,
+            machines[1].node?.observedNewestRun(workflowID: "a", in: .firstWorkflows)?.owner,
             machines[2].node?.id)
         machines[2].end()
         let _: Temporal.RespondActivityTaskCompletedResponse = try ask(

@@ -2,9 +2,11 @@ import RaftoralBase
 import RaftoralStorageTesting
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -30,10 +32,10 @@ final class DiskTroubleTests: ClusterOfThree {
     private func useUp(_ machine: TestMachine) throws {
         fill(machine)
         let leader = try leader()
-        for number in 0..<1000 where machine.node?.writes.isWaitingForSpace == false {
+        for number in 0..<1000 where machine.node?.cluster.writes.isWaitingForSpace == false {
             XCTAssertTrue(leader.put("fill-\(number)", String(repeating: "x", count: 400)))
         }
-        XCTAssertEqual(machine.node?.writes.isWaitingForSpace, true)
+        XCTAssertEqual(machine.node?.cluster.writes.isWaitingForSpace, true)
     }
 
     private func follower() throws -> TestMachine { try XCTUnwrap(machines.first { !isLeader($0) }) }
@@ -105,7 +107,7 @@ final class DiskTroubleTests: ClusterOfThree {
         let leader = try leader()
         owner.loop.pause()
         for number in 0..<20 {
-            leader.node?.didHear(id)
+            leader.node?.cluster.peers.didHear(id)
             XCTAssertTrue(leader.put("\(number)", "1"))
             letTimePass(.milliseconds(500))
         }
@@ -178,31 +180,31 @@ final class DiskTroubleTests: ClusterOfThree {
         let machine = try leader()
         let node = try XCTUnwrap(machine.node)
         let others = try machines.filter { $0 !== machine }.map { try XCTUnwrap($0.node) }
-        let led = try XCTUnwrap(node.groups[.firstWorkflows])
+        let led = try XCTUnwrap(node.cluster.groups[.firstWorkflows])
         func say(_ condition: DiskCondition, _ id: NodeID, to node: Node) {
-            node.recordDisk(condition.rawValue, of: id)
+            node.cluster.disk.record(condition.rawValue, "", of: id)
         }
-        XCTAssertEqual(node.toldDiskCondition(world.now), .inOrder)
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder)
 
         say(.full, others[0].id, to: node)
-        XCTAssertEqual(node.toldDiskCondition(world.now), .inOrder, "two of three have room")
-        XCTAssertNil(node.fullDisk(of: led))
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder, "two of three have room")
+        XCTAssertNil(node.cluster.disk.fullDisk(of: led))
 
         say(.full, others[1].id, to: node)
-        XCTAssertEqual(node.toldDiskCondition(world.now), .fullMajority)
-        XCTAssertEqual(node.diskCondition(world.now), .inOrder, "its own has room")
-        XCTAssertEqual(node.fullDisk(of: led), others.map(\.id).min())
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .fullMajority)
+        XCTAssertEqual(node.cluster.disk.ownCondition(world.now), .inOrder, "its own has room")
+        XCTAssertEqual(node.cluster.disk.fullDisk(of: led), others.map(\.id).min())
 
         // Who hears of it takes no commands for that leader.
         let follower = others[0]
-        let followed = try XCTUnwrap(follower.groups[.firstWorkflows])
+        let followed = try XCTUnwrap(follower.cluster.groups[.firstWorkflows])
         say(.fullMajority, node.id, to: follower)
-        XCTAssertEqual(follower.fullDisk(of: followed), node.id)
+        XCTAssertEqual(follower.cluster.disk.fullDisk(of: followed), node.id)
 
         // What other leaders say of their majorities counts for nothing in one's own.
         say(.fullMajority, others[0].id, to: node)
         say(.fullMajority, others[1].id, to: node)
-        XCTAssertEqual(node.toldDiskCondition(world.now), .inOrder)
-        XCTAssertNil(node.fullDisk(of: led))
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder)
+        XCTAssertNil(node.cluster.disk.fullDisk(of: led))
     }
 }

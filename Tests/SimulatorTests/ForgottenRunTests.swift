@@ -6,8 +6,10 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
+@testable import RaftoralWorkflows
 
 /// Ended workflows that the machine has forgotten: it remembers two here.
 final class ForgottenRunTests: ClusterOfThree {
@@ -69,7 +71,7 @@ final class ForgottenRunTests: ClusterOfThree {
 
     func test_forgottenWorkflowsAreReadListedAndCountForTheirIDs() throws {
         waitUntil("the cluster serves workers") {
-            (self.machines[0].node?.membership.state.protocolLevel ?? 0) >= Version.executionsLevel
+            (self.machines[0].node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
         }
         try start("open")
         let first = try start("w0", requestID: "request")
@@ -81,9 +83,9 @@ final class ForgottenRunTests: ClusterOfThree {
         letTimePass(.seconds(61))
         try start("last")
         try terminate("last")
-        let group = try XCTUnwrap(machines[0].node?.groups[.firstWorkflows])
-        waitUntil("most are forgotten") { group.executions?.run(workflowID: "w3") == nil }
-        XCTAssertNotNil(group.executions?.run(workflowID: "last"))
+        let workflows = try XCTUnwrap(machines[0].node?.workflows)
+        waitUntil("most are forgotten") { workflows.engine.run(workflowID: "w3") == nil }
+        XCTAssertNotNil(workflows.engine.run(workflowID: "last"))
 
         let described: Temporal.DescribeWorkflowExecutionResponse = try ask(
             Path.describeWorkflowExecution,
@@ -128,7 +130,7 @@ final class ForgottenRunTests: ClusterOfThree {
     /// - Parameter keepsLastRun: it continues once more, and that run is the next to be forgotten.
     private func forgetAChain(signalCount: Int = 1, keepsLastRun: Bool = false) throws -> String {
         waitUntil("the cluster serves workers") {
-            (self.machines[0].node?.membership.state.protocolLevel ?? 0) >= Version.executionsLevel
+            (self.machines[0].node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
         }
         let first = try start("w")
         try work(.continueAsNewWorkflowExecutionCommandAttributes(.init()))
@@ -150,7 +152,7 @@ final class ForgottenRunTests: ClusterOfThree {
     }
 
     private func events(_ id: String) -> [Temporal.EventType] {
-        guard let history = machines[0].node?.groups[.firstWorkflows]?.executions?.run(workflowID: id)?.history else {
+        guard let history = machines[0].node?.workflows.engine.run(workflowID: id)?.history else {
             return []
         }
         return (1...history.count).compactMap { history.event($0)?.eventType }
@@ -189,8 +191,8 @@ final class ForgottenRunTests: ClusterOfThree {
             workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4)
         let leader = try leader()
         let proposer = try XCTUnwrap(machines.first { $0 !== leader })
-        let group = try XCTUnwrap(proposer.node?.groups[.firstWorkflows])
-        let machine = try XCTUnwrap(group.executions)
+        let workflows = try XCTUnwrap(proposer.node?.workflows)
+        let machine = workflows.engine
         caller.end()
         caller = TestCaller(of: proposer, network)
         var answer: Result<[UInt8], GRPCStatus>?
@@ -209,10 +211,10 @@ final class ForgottenRunTests: ClusterOfThree {
         _ = try XCTUnwrap(answer).get()
         XCTAssertEqual(events("w").count { $0 == .workflowExecutionSignaled }, 100)
         for other in machines {
-            XCTAssertEqual(other.node?.groups[.firstWorkflows]?.executions?.hasSameState(as: machine), true)
+            XCTAssertEqual(other.node?.workflows.engine.hasSameState(as: machine), true)
         }
         XCTAssertEqual(machine.resetPieces.all, [])
-        XCTAssertEqual(group.resetByteCount, 0)
+        XCTAssertEqual(workflows.runs.resetByteCount, 0)
     }
 
     /// Returns the first node's machine once it has a piece.
@@ -220,7 +222,7 @@ final class ForgottenRunTests: ClusterOfThree {
         let request = Temporal.ResetWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w", runID: runID), workflowTaskFinishEventID: 4)
         caller.ask(Path.resetWorkflowExecution, request.encoded())
-        let machine = try XCTUnwrap(machines[0].node?.groups[.firstWorkflows]?.executions)
+        let machine = try XCTUnwrap(machines[0].node?.workflows.engine)
         waitUntil("a piece has come") { !machine.resetPieces.all.isEmpty }
         return machine
     }

@@ -3,6 +3,7 @@ import RaftoralRaft
 import RaftoralStorageTesting
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralStorage
 
@@ -33,7 +34,7 @@ final class FormerSnapshotTests: XCTestCase {
     private func makeDisk(_ workflows: [UInt8]) throws -> FaultDisk {
         let disk = FaultDisk()
         let first = TestMachine(disk: disk)
-        let members = try XCTUnwrap(first.start()).get().membership.state.encoded()
+        let members = try XCTUnwrap(first.start()).get().cluster.membership.encoded()
         first.end()
         disk.killProcess()
         XCTAssertEqual(snapshots(disk), [], "a bootstrap writes none")
@@ -79,15 +80,6 @@ final class FormerSnapshotTests: XCTestCase {
         }
         XCTAssertTrue(isComplete)
         XCTAssertGreaterThan(operation, 20)
-    }
-
-    func test_aSnapshotOfBothMachinesIsRead() throws {
-        // No runs, none forgotten, and the search attribute "a" of type 2.
-        let disk = try makeDisk([0x81, UInt8(variables.count)] + variables + [0, 0, 1, 1, UInt8(ascii: "a"), 2])
-        try checkStarts(disk)
-        let executions = try checkStarts(disk).observedExecutions(of: .firstWorkflows)
-        XCTAssertEqual(executions?.searchAttributes, ["a": .keyword])
-        XCTAssertEqual(executions?.keepsFunctions, true)
     }
 
     func test_everyFlippedByteAndEveryLengthIsRefused() throws {

@@ -3,6 +3,7 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -16,7 +17,7 @@ final class ForwardedPollTests: ClusterOfThree {
         let former = try leader()
         let asked = try XCTUnwrap(machines.first { $0 !== former })
         waitUntil("the cluster serves workers") {
-            (asked.node?.membership.state.protocolLevel ?? 0) >= Version.executionsLevel
+            (asked.node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
         }
         let caller = TestCaller(of: asked, network)
         defer { caller.end() }

@@ -3,6 +3,7 @@ import RaftoralStorage
 import RaftoralStorageTesting
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -11,8 +12,8 @@ final class HandOverTests: ClusterOfThree {
     func test_whoIsOutOfTheDirectoryHandsOverWhatItLeads() throws {
         let former = try leader()
         let node = try XCTUnwrap(former.node)
-        XCTAssertNotNil(node.membership.member(node.id), "its own copy has it")
-        node.isToldToHandOver = true
+        XCTAssertNotNil(node.cluster.peers.membership.member(node.id), "its own copy has it")
+        node.cluster.reconciler.isRemovalReported = true
         waitUntil("others lead") {
             !isLeader(former) && machines.contains { $0 !== former && isLeader($0) }
         }

@@ -3,12 +3,14 @@ import RaftoralRaft
 import RaftoralStorageTesting
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
+import RaftoralRouter
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
-@testable import RaftoralSnapshots
 
 /// A member that comes back so late that the log does not help it any more: it gets an image of the leader's state.
 final class ImageTests: XCTestCase {
@@ -86,7 +88,9 @@ final class ImageTests: XCTestCase {
     }
 
     private func checkCounts(_ late: TestMachine) {
-        func counts(_ machine: TestMachine) -> ImageCounts { machine.node?.metrics.images ?? ImageCounts() }
+        func counts(_ machine: TestMachine) -> ImageCounts {
+            machine.node?.cluster.node.metrics.images ?? ImageCounts()
+        }
         waitUntil("the installation is counted") { counts(late).installed > 0 }
         let others = machines.filter { $0 !== late }.map(counts)
         func sum(_ count: KeyPath<ImageCounts, UInt64>) -> UInt64 { others.reduce(0) { $0 + $1[keyPath: count] } }
@@ -129,9 +133,9 @@ final class ImageTests: XCTestCase {
         let late = restart(machines[2].disk)
         late.limits.node.imageByteCountMax = 4 << 10
         XCTAssertEqual(late.start(untilItLeads: false)?.isSuccess, true, late.outcomeText)
-        waitUntil("it refuses the image") { late.node?.metrics.images.refused ?? 0 > 1 }
+        waitUntil("it refuses the image") { late.node?.cluster.node.metrics.images.refused ?? 0 > 1 }
         XCTAssertFalse(isCaughtUp(late))
-        XCTAssertEqual(late.node?.metrics.images.fetchedBytes, 0)
+        XCTAssertEqual(late.node?.cluster.node.metrics.images.fetchedBytes, 0)
         XCTAssertEqual(images(late), [])
         late.end()
         let again = restart(late.disk)
@@ -143,21 +147,21 @@ final class ImageTests: XCTestCase {
         let machine = try XCTUnwrap(
             machines.first { $0.node?.observedGroups.allSatisfy { $0.role == .leader } == true })
         let node = try XCTUnwrap(machine.node)
-        let group = try XCTUnwrap(node.groups[.firstWorkflows])
+        let group = try XCTUnwrap(node.cluster.groups[.firstWorkflows])
         var snapshot: Snapshot?
         waitUntil("an image is made") {
-            snapshot = snapshot ?? node.images.snapshot(of: group)
+            snapshot = snapshot ?? node.cluster.snapshotSender.snapshot(of: group)
             return snapshot != nil
         }
         let reference = try ImageReference(decoding: XCTUnwrap(snapshot).data)
         let request = ReadImageRequest(groupID: group.id, imageID: reference.imageID, offset: 0, fromNodeID: 3)
-        let calls = (0...node.limits.node.imageReaderCountMax).map { _ in PieceCall() }
-        for call in calls { node.images.read(request) { call.complete($0) } }
+        let calls = (0...node.configuration.limits.node.imageReaderCountMax).map { _ in PieceCall() }
+        for call in calls { node.cluster.snapshotSender.read(request) { call.complete($0) } }
         XCTAssertEqual(calls.last?.failure?.code, .resourceExhausted)
         waitUntil("all others are answered") { calls.dropLast().allSatisfy { $0.answer != nil } }
         XCTAssertEqual(calls.filter { $0.failure != nil }.count, 1)
         let late = PieceCall()
-        node.images.read(request) { late.complete($0) }
+        node.cluster.snapshotSender.read(request) { late.complete($0) }
         waitUntil("there is room again") { late.answer != nil }
     }
 

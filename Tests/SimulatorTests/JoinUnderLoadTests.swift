@@ -5,9 +5,11 @@ import RaftoralMessages
 import RaftoralTemporalMessages
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
-@testable import RaftoralWorkflow
+@testable import RaftoralWorkflows
+@testable import RaftoralRuntime
 
 /// A node joins a cluster of one whose state takes long to copy, while somebody writes all the time.
 final class JoinUnderLoadTests: XCTestCase {
@@ -49,13 +51,13 @@ final class JoinUnderLoadTests: XCTestCase {
                 let value = Array("\(load.count)-".utf8) + [UInt8](repeating: 120, count: 400)
                 let isPut = (try? await node.put(PutRequest(key: "key-\(load.count % 150)", value: value))) != nil
                 if isPut { load.count += 1 }
-                if let command = load.command, load.count % 5 == 0, node.metrics.images.made > 0 {
-                    node.propose(command, to: node.groups[.firstWorkflows]) { _ in }
-                    if node.metrics.images.catchUpBytes > 0 { load.command = nil }
+                if let command = load.command, load.count % 5 == 0, node.cluster.node.metrics.images.made > 0 {
+                    node.workflows.group.propose(command) { _ in }
+                    if node.cluster.node.metrics.images.catchUpBytes > 0 { load.command = nil }
                 }
                 if load.pause > 0 {
                     await withCheckedContinuation { continuation in
-                        _ = node.environment.clock.schedule(after: load.pause) { continuation.resume() }
+                        _ = node.cluster.node.environment.clock.schedule(after: load.pause) { continuation.resume() }
                     }
                 }
             }
@@ -77,12 +79,13 @@ final class JoinUnderLoadTests: XCTestCase {
             return voterCount() == 2
         }
         XCTAssertEqual(voterCount(), 2, "after \(load.count) writes")
-        XCTAssertGreaterThan(node.metrics.images.catchUpBytes, 0, "what followed the image came from the disk")
+        XCTAssertGreaterThan(
+            node.cluster.node.metrics.images.catchUpBytes, 0, "what followed the image came from the disk")
         load.isOver = true
         first.pass { digests(first) == digests(joiner) }
         XCTAssertEqual(digests(first), digests(joiner))
-        first.pass { node.catchUps.oldestIndex(of: .firstWorkflows) == nil }
-        XCTAssertNil(node.catchUps.oldestIndex(of: .firstWorkflows), "nothing is kept for it any more")
+        first.pass { node.cluster.catchUps.startIndexes(of: .firstWorkflows).min() == nil }
+        XCTAssertNil(node.cluster.catchUps.startIndexes(of: .firstWorkflows).min(), "nothing is kept for it any more")
     }
 
     func test_commandsAboveTheLimitOfRequestsReachItFromTheDisk() throws {
@@ -103,13 +106,16 @@ final class JoinUnderLoadTests: XCTestCase {
         load.isOver = true
         first.pass { digests(first) == digests(joiner) }
         XCTAssertEqual(digests(first), digests(joiner))
-        XCTAssertGreaterThan(node.metrics.images.catchUpBytes, UInt64(byteCountMax), "a large one came from the disk")
+        XCTAssertGreaterThan(
+            node.cluster.node.metrics.images.catchUpBytes, UInt64(byteCountMax), "a large one came from the disk")
     }
 
     /// What the log in memory still has may not be committed, or not be what the disk has there.
     private func sendsOnlyCompactedEntries(_ node: Node) -> Bool {
-        node.catchUps.transfers.allSatisfy { receiver, transfer in
-            guard let last = transfer.inflight.last?.last, let group = node.groups[receiver.group] else { return true }
+        node.cluster.catchUps.transfers.allSatisfy { receiver, transfer in
+            guard let last = transfer.inflight.last?.last, let group = node.cluster.groups[receiver.group] else {
+                return true
+            }
             return last < group.log.firstIndex
         }
     }
@@ -122,15 +128,15 @@ final class JoinUnderLoadTests: XCTestCase {
         first.limits.node.caughtUpEntryCount = 20
         try begin()
         let node = try XCTUnwrap(first.node)
-        first.pass { node.metrics.images.catchUpBytes > 0 }
-        let made = node.metrics.images.made
+        first.pass { node.cluster.node.metrics.images.catchUpBytes > 0 }
+        let made = node.cluster.node.metrics.images.made
         // The last ones are in use.
         let segments = first.disk.paths.filter { $0.hasPrefix("/data/log/") && $0.hasSuffix(".log") }.sorted()
         XCTAssertGreaterThan(segments.count, 3)
         for segment in segments.dropLast(3) { first.disk.setContents(segment, []) }
         first.pass { voterCount() == 2 }
         XCTAssertEqual(voterCount(), 2, "after \(load.count) writes")
-        XCTAssertGreaterThan(node.metrics.images.made, made)
+        XCTAssertGreaterThan(node.cluster.node.metrics.images.made, made)
     }
 
     /// Without room for what it would have to keep, the leader can bring nobody on who is this far behind. As a voter it would
@@ -138,8 +144,10 @@ final class JoinUnderLoadTests: XCTestCase {
     func test_itStaysALearnerAsLongAsTheLogDoesNotReachBackToIt() throws {
         first.limits.log.retainedByteCountMax = 0
         try begin()
-        let group = try XCTUnwrap(first.node?.groups[.firstWorkflows])
-        first.pass { joiner.node?.metrics.images.installed ?? 0 > 4 || group.configuration.voters.count > 1 }
+        let group = try XCTUnwrap(first.node?.cluster.groups[.firstWorkflows])
+        first.pass {
+            joiner.node?.cluster.node.metrics.images.installed ?? 0 > 4 || group.configuration.voters.count > 1
+        }
         XCTAssertEqual(group.configuration.voters.count, 1, "after \(load.count) writes")
         let count = load.count
         first.pass { load.count > count + 10 }

@@ -4,6 +4,7 @@ import RaftoralStorage
 import RaftoralStorageTesting
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 

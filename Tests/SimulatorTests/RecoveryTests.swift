@@ -1,9 +1,11 @@
 import RaftoralBase
 import RaftoralStorage
 import RaftoralStorageTesting
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -42,7 +44,7 @@ final class RecoveryTests: XCTestCase {
         // The empty logs beside the state stores may go.
         func files() -> Set<String> { Set(disk.paths.filter { !$0.hasSuffix("-wal") || disk.contents($0) != [] }) }
         let before = files()
-        let looked = try ClusterRecovery(dataDirectory: "/data", disk: disk)
+        let looked = try ClusterRecovery(dataDirectory: "/data", machines: Node.machines(), disk: disk)
         looked.close()
         XCTAssertEqual(files(), before, "looking changes nothing")
         XCTAssertEqual(looked.report.nodeID, old.nodeID)
@@ -94,7 +96,10 @@ final class RecoveryTests: XCTestCase {
         for page in stride(from: 4096, to: size, by: 4096) {
             let damaged = disk.copy()
             damaged.flip(file, at: UInt64(page + 100), mask: 1)
-            guard let looked = try? ClusterRecovery(dataDirectory: "/data", disk: damaged.copy()) else { continue }
+            guard
+                let looked = try? ClusterRecovery(
+                    dataDirectory: "/data", machines: Node.machines(), disk: damaged.copy())
+            else { continue }
             looked.close()
             _ = try XCTUnwrap(TestMachine(disk: damaged).recover()).get()
             passedOver += 1
@@ -146,7 +151,8 @@ final class RecoveryTests: XCTestCase {
         refused.end()
         let needed = disk.copy()
         needed.flip(file, at: 100, mask: 1)
-        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/data", disk: needed)) { error in
+        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/data", machines: Node.machines(), disk: needed)) {
+            error in
             guard case NodeError.cannotRecover(_, let reason) = error else { return XCTFail("\(error)") }
             XCTAssertEqual(reason, "\(file) is damaged at byte 0: the checksum of the page does not match")
         }
@@ -157,13 +163,13 @@ final class RecoveryTests: XCTestCase {
 
     func test_whatIsNoNodeIsRefused() throws {
         let disk = FaultDisk(seed: 4)
-        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/nowhere", disk: disk)) {
+        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/nowhere", machines: Node.machines(), disk: disk)) {
             guard case NodeError.storage(.disk(let error)) = $0 else { return XCTFail("\($0)") }
             XCTAssertEqual(error.kind, .notFound)
         }
         let directory = try DataDirectory.open("/data", disk: disk)
         directory.close()
-        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/data", disk: disk)) {
+        XCTAssertThrowsError(try ClusterRecovery(dataDirectory: "/data", machines: Node.machines(), disk: disk)) {
             guard case NodeError.cannotRecover = $0 else { return XCTFail("\($0)") }
         }
     }

@@ -1,5 +1,6 @@
 import Foundation
-@_spi(Injected) import RaftoralNode
+@_spi(Injected) import RaftoralCluster
+import RaftoralNode
 import RaftoralBase
 import XCTest
 

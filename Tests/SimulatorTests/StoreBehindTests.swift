@@ -3,6 +3,7 @@ import RaftoralStorageTesting
 import RaftoralTransport
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 

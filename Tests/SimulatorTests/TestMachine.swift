@@ -1,12 +1,14 @@
 import Logging
 import RaftoralBase
-import RaftoralStorage
+@testable import RaftoralStorage
 import RaftoralStorageTesting
 import RaftoralMessages
 import RaftoralTransport
-import RaftoralWorkflow
+import RaftoralModel
+import RaftoralRuntime
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
 
@@ -121,7 +123,9 @@ final class TestMachine {
     func recover(seed: UInt64 = 2) -> Result<NodeIdentity, NodeError>? {
         let recovery: ClusterRecovery
         do throws(NodeError) {
-            recovery = try ClusterRecovery(dataDirectory: "/data", disk: machineDisk, limits: Self.limits)
+            recovery = try ClusterRecovery(
+                dataDirectory: "/data", machines: Node.machines(limits: Self.limits), disk: machineDisk,
+                limits: Self.limits)
         } catch {
             return .failure(error)
         }
@@ -138,12 +142,13 @@ final class TestMachine {
         let limits = Self.limits
         return offline { environment, address throws(NodeError) in
             try await ClusterRestore.restore(
-                file, into: "/data", address: address, disk: environment.disk, work: environment.work, randomSeed: seed,
+                file, into: "/data", address: address, machines: Node.machines(limits: limits), disk: environment.disk,
+                work: environment.work, randomSeed: seed,
                 limits: limits)
         }
     }
 
-    private func offline<Output: Sendable>(
+    private func offline<Output>(
         _ body: @escaping @Sendable (Environment, HostPort) async throws(NodeError) -> Output
     ) -> Result<Output, NodeError>? {
         let ended = Answer<Output, NodeError>()
@@ -301,16 +306,17 @@ private final class HeldWork: Work {
     }
 }
 
-/// The runs that a store has: those that its machine remembers, and the others, newest first.
-func storedRuns(
-    in directory: String, on disk: FaultDisk
-) throws -> (remembered: [StoredExecutionRow], forgotten: [StoredExecutionRow]) {
-    let work = ManualWork()
-    let store = try StateStore(1, directory: directory, disk: disk, work: work)
-    let remembered = try store.load()?.executions ?? []
-    var forgotten: Result<[StoredExecutionRow], StorageError>?
-    store.forgottenExecutions(before: nil, limit: 100) { forgotten = $0 }
-    work.runUntilIdle()
-    store.close()
-    return (remembered, try XCTUnwrap(forgotten).get())
+/// The runs that a store has: those that its machine has in memory, and the others.
+func storedRuns(in directory: String, on disk: FaultDisk) throws -> (remembered: [StoredRow], forgotten: [StoredRow]) {
+    // An image may be about to take the place of the file.
+    try StateStore(1, directory: directory, schema: Node.machines().schema, disk: disk, work: ManualWork()).close()
+    let database = try StateDatabase("\(directory)/1.state", disk: disk, cacheByteCount: 1 << 20)
+    defer { database.close() }
+    var rows: [Int64: [StoredRow]] = [:]
+    try database.each("SELECT remembered, workflow_id, status FROM executions") {
+        rows[$0.integer(0), default: []].append(($0.text(1), $0.text(2)))
+    }
+    return (rows[1] ?? [], rows[0] ?? [])
 }
+
+typealias StoredRow = (workflowID: String, status: String)

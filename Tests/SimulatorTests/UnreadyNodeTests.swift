@@ -3,8 +3,10 @@ import RaftoralMessages
 import RaftoralTemporalMessages
 import XCTest
 
+@_spi(Simulation) @testable import RaftoralCluster
 @_spi(Simulation) @testable import RaftoralNode
 @testable import RaftoralSimulator
+@testable import RaftoralWorkflows
 @testable import RaftoralTransport
 
 /// A node that cannot serve says so in every health check, and sends its clients away.
@@ -36,8 +38,8 @@ final class UnreadyNodeTests: ClusterOfThree {
 
     private func health(_ caller: TestCaller, of node: Node) throws -> Set<HealthStatus> {
         Set(
-            try ([""] + node.server.serviceNames).map { name in
-                let answer = try ask(caller, HealthService.check, HealthCheckRequest(service: name).encoded())
+            try ([""] + node.cluster.server.serviceNames).map { name in
+                let answer = try ask(caller, HealthCheckRequest.methodPath, HealthCheckRequest(service: name).encoded())
                 return try HealthCheckResponse(decoding: answer.get()).status
             })
     }
@@ -69,7 +71,7 @@ final class UnreadyNodeTests: ClusterOfThree {
     {
         let node = try XCTUnwrap(machine.node)
         waitUntil("it serves") {
-            node.readiness.isReady && node.membership.state.protocolLevel == Version.protocolLevel
+            node.cluster.readiness.isReady && node.cluster.membership.protocolLevel == Version.protocolLevel
         }
         let (client, probe) = (caller(of: machine), caller(of: machine))
         let start = Temporal.StartWorkflowExecutionRequest(
@@ -87,25 +89,25 @@ final class UnreadyNodeTests: ClusterOfThree {
 
         let begin = world.now
         try trouble()
-        waitUntil("the node sends its clients away") { node.server.dismissal != nil }
+        waitUntil("the node sends its clients away") { node.cluster.server.dismissal != nil }
         letTimePass(.milliseconds(100))
         XCTAssertLessThan(world.now - begin, .seconds(13))
         XCTAssertEqual(failures.map { $0?.code }, waits.map { _ in .unavailable })
         XCTAssertTrue(node.unreadyReasons.contains { $0.contains(reason) }, "\(node.unreadyReasons)")
-        XCTAssertEqual(node.runWaiters.count, 0)
+        XCTAssertEqual(node.workflows.runs.waiters.count, 0)
         XCTAssertEqual(try health(probe, of: node), [.notServing])
         XCTAssertNoThrow(try ask(probe, ClusterServicePath.status, []).get())
-        XCTAssertEqual(node.server.context.counters.dismissedConnectionCount, 1, "only that of the client")
+        XCTAssertEqual(node.cluster.server.context.counters.dismissedConnectionCount, 1, "only that of the client")
 
         let asked = world.now
         XCTAssertThrowsError(try ask(client, Path.startWorkflowExecution, start.encoded()).get()) {
             XCTAssertEqual(($0 as? GRPCStatus)?.message.contains("cannot serve"), true, "\($0)")
         }
         XCTAssertLessThan(world.now - asked, .seconds(1))
-        XCTAssertEqual(node.server.context.counters.dismissedConnectionCount, 2, "and its next one")
+        XCTAssertEqual(node.cluster.server.context.counters.dismissedConnectionCount, 2, "and its next one")
 
         cure()
-        waitUntil("it serves again") { node.server.dismissal == nil }
+        waitUntil("it serves again") { node.cluster.server.dismissal == nil }
         XCTAssertNoThrow(try ask(client, Path.startWorkflowExecution, start.encoded()).get())
     }
 
@@ -155,7 +157,7 @@ final class UnreadyNodeTests: ClusterOfThree {
         let machine = try follower()
         try check(machine, says: "is full") {
             machine.disk.limitCapacity(to: machine.disk.usedByteCount)
-            for number in 0..<1000 where machine.node?.isDiskFull == false {
+            for number in 0..<1000 where machine.node?.cluster.disk.isFull == false {
                 XCTAssertTrue(try leader().put("key-\(number)", String(repeating: "x", count: 400)))
             }
         } cure: {
@@ -166,14 +168,14 @@ final class UnreadyNodeTests: ClusterOfThree {
     func test_aRemovedNodeIsNotReadyWhileItStillRuns() throws {
         let node = try XCTUnwrap(try follower().node)
         caller(of: try leader(of: .membership)).ask(ClusterServicePath.remove, RemoveRequest(nodeID: node.id).encoded())
-        waitUntil("it knows") { node.membership.isRemoved(node.id) }
+        waitUntil("it knows") { node.cluster.peers.membership.isRemoved(node.id) }
         XCTAssertEqual(node.unreadyReasons, ["the node was removed from the cluster"])
     }
 
     func test_theLeaderDropsThePollsOfANodeThatIsCutOff() throws {
         let (machine, leader) = (try follower(), try leader())
         let node = try XCTUnwrap(leader.node)
-        waitUntil("it serves") { machine.node?.membership.state.protocolLevel == Version.protocolLevel }
+        waitUntil("it serves") { machine.node?.cluster.membership.protocolLevel == Version.protocolLevel }
         let poll = Temporal.PollWorkflowTaskQueueRequest(taskQueue: .init(name: "q")).encoded()
         caller(of: machine).ask(Path.pollWorkflowTaskQueue, poll)
         letTimePass(.seconds(1))
@@ -186,7 +188,7 @@ final class UnreadyNodeTests: ClusterOfThree {
         let begin = world.now
         XCTAssertFalse(try ask(client, Path.pollWorkflowTaskQueue, poll).get().isEmpty)
         XCTAssertLessThan(world.now - begin, .seconds(1), "the task has not gone to the lost poll")
-        XCTAssertEqual(node.server.context.counters.timeoutCount, 1)
+        XCTAssertEqual(node.cluster.server.context.counters.timeoutCount, 1)
     }
 
     func test_anElectionSendsNobodyAway() throws {
@@ -195,7 +197,7 @@ final class UnreadyNodeTests: ClusterOfThree {
         former.end()
         machines.removeAll { $0 === former }
         let end = world.now + .seconds(20)
-        machines[0].pass { world.now >= end || machines.contains { $0.node?.server.dismissal != nil } }
+        machines[0].pass { world.now >= end || machines.contains { $0.node?.cluster.server.dismissal != nil } }
         XCTAssertGreaterThanOrEqual(world.now, end)
         XCTAssertEqual(machines.map { $0.node?.unreadyReasons }, [[], []])
     }

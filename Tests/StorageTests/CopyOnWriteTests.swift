@@ -73,7 +73,7 @@ final class CopyOnWriteTests: XCTestCase {
                 disk.exhaust(false)
                 try StateFixture.write(batch, to: store, work)
             }
-            let last = try XCTUnwrap(try store.load())
+            let last = try XCTUnwrap(try store.contents())
             disk.crash()
             XCTAssertEqual(try StateFixture.loaded(disk), last)
         }

@@ -44,13 +44,16 @@ final class NewerVersionTests: XCTestCase {
         try StateFixture.copy(store, to: path, disk, work)
         store.close()
         try StateFiles.remove(StateFixture.path, disk)
-        try BackupFile.make(of: path, info: info, disk: disk)
+        try BackupFile.make(of: path, info: info, schema: StateFixture.schema, disk: disk)
         XCTAssertEqual(disk.paths, [path], "the one file is all of it")
-        let (state, found) = try BackupFile.read(path, group: 1, disk: disk)
+        let (state, found) = try BackupFile.read(path, group: 1, schema: StateFixture.schema, disk: disk)
         XCTAssertEqual(found, info)
         XCTAssertEqual(state.head, StateFixture.batches.last?.head)
-        XCTAssertFalse(state.runs.isEmpty)
+        XCTAssertFalse(try StoreContents(state).items.isEmpty)
+        state.database.close()
         try run("UPDATE backup SET format = 2", on: path, disk)
-        expectNewer(path, found: 2, known: 1) { _ = try BackupFile.read(path, group: 1, disk: disk) }
+        expectNewer(path, found: 2, known: 1) {
+            _ = try BackupFile.read(path, group: 1, schema: StateFixture.schema, disk: disk)
+        }
     }
 }

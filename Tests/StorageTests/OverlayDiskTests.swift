@@ -15,7 +15,7 @@ final class OverlayDiskTests: XCTestCase {
         let overlay = OverlayDisk(disk)
         let copy = try StateFixture.open(overlay, work)
         for batch in StateFixture.batches.dropFirst() { try StateFixture.write(batch, to: copy, work) }
-        let last = try XCTUnwrap(try copy.load())
+        let last = try XCTUnwrap(try copy.contents())
         copy.close()
         XCTAssertEqual(try StateFixture.loaded(overlay), last)
         XCTAssertEqual(last.head, StateFixture.batches.last?.head)

@@ -9,12 +9,12 @@ import XCTest
 final class StateImageTests: XCTestCase {
     private let path = "/data/images/1.image"
 
-    private func load(_ disk: any Disk, _ path: String) throws -> StoredState? {
+    private func load(_ disk: any Disk, _ path: String) throws -> StoreContents? {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: 1 << 20)
         defer { database.close() }
-        try StateSchema.prepare(database)
+        try StateFixture.schema.prepare(database)
         try database.refuseShortened(disk)
-        return try StateRows(database: database).load(group: 1)
+        return try StateRows(database: database, schema: StateFixture.schema).load(group: 1).map(StoreContents.init)
     }
 
     func test_anImageIsTheStoreAsItIsWhenTheLastPageIsThere() throws {
@@ -35,7 +35,7 @@ final class StateImageTests: XCTestCase {
             }
             XCTAssertEqual(next, pageCount == 1000 ? 1 : StateFixture.batches.count)
             XCTAssertEqual(head, StateFixture.batches[next - 1].head)
-            let known = try store.load()
+            let known = try store.contents()
             for batch in StateFixture.batches[next...] { try StateFixture.write(batch, to: store, work) }
             store.close()
             // Durable, and nothing beside it is needed.
@@ -57,7 +57,7 @@ final class StateImageTests: XCTestCase {
             // It can be made again, and the store goes on.
             try StateFixture.write(StateFixture.batches[2], to: store, work)
             try StateFixture.copy(store, to: path, disk, work)
-            let known = try store.load()
+            let known = try store.contents()
             XCTAssertEqual(known?.head, StateFixture.batches[2].head)
             store.close()
             XCTAssertEqual(try load(disk, path), known)
@@ -91,27 +91,29 @@ final class StateImageTests: XCTestCase {
     // MARK: - On the other node
 
     /// An image as its bytes, and what it holds.
-    private func makeImage() throws -> (bytes: [UInt8], state: StoredState) {
+    private func makeImage() throws -> (bytes: [UInt8], state: StoreContents) {
         let disk = FaultDisk()
         let work = ManualWork()
         let store = try StateFixture.open(disk, work)
         for batch in StateFixture.batches { try StateFixture.write(batch, to: store, work) }
         try StateFixture.copy(store, to: path, disk, work)
-        let state = try XCTUnwrap(try store.load())
+        let state = try XCTUnwrap(try store.contents())
         store.close()
         return (try XCTUnwrap(disk.contents(path)), state)
     }
 
     private func receive(
         _ bytes: [UInt8], _ metadata: SnapshotMetadata, _ disk: FaultDisk, byteCount: UInt64? = nil
-    ) throws -> (path: String, state: StoredState) {
+    ) throws -> (path: String, state: StoreContents) {
         let receiver = ImageReceiver(
             1, metadata, byteCount: byteCount ?? UInt64(bytes.count), directory: "/data/state", disk: disk)
         do {
             for start in stride(from: 0, to: bytes.count, by: 20_000) {
                 try receiver.append(Array(bytes[start..<min(bytes.count, start + 20_000)]))
             }
-            let state = try receiver.finish(checksum: StateFiles.checksumOf(bytes), limits: StateLimits())
+            let state = try receiver.finish(
+                checksum: StateFiles.checksumOf(bytes), schema: StateFixture.schema, limits: StateLimits(),
+                load: StoreContents.init)
             return (receiver.path, state)
         } catch {
             receiver.remove()
@@ -130,7 +132,7 @@ final class StateImageTests: XCTestCase {
 
     /// A store with an older state receives the image, adopts it, and goes on.
     private func install(
-        _ image: (bytes: [UInt8], state: StoredState), _ disk: FaultDisk, retryingFullDisk: Bool = false
+        _ image: (bytes: [UInt8], state: StoreContents), _ disk: FaultDisk, retryingFullDisk: Bool = false
     ) -> Progress {
         var progress = Progress.nothing
         func retrying<Value>(_ body: () throws -> Value) throws -> Value {
@@ -147,10 +149,10 @@ final class StateImageTests: XCTestCase {
             progress = .received
             try retrying { try adopt(received.path, store, work) }
             progress = .adopted
-            let adopted = try retrying { try store.load() }
+            let adopted = try retrying { try store.contents() }
             XCTAssertTrue(adopted == image.state)
             try retrying { try StateFixture.write(StateFixture.batch(1_000), to: store, work) }
-            let later = try retrying { try store.load() }
+            let later = try retrying { try store.contents() }
             XCTAssertEqual(later?.head.metadata.index, 1_000)
         } catch {
             if retryingFullDisk { XCTFail("\(error)") }
@@ -159,10 +161,12 @@ final class StateImageTests: XCTestCase {
     }
 
     private func check(
-        _ disk: FaultDisk, _ image: (bytes: [UInt8], state: StoredState), _ progress: Progress, _ what: String
+        _ disk: FaultDisk, _ image: (bytes: [UInt8], state: StoreContents), _ progress: Progress, _ what: String
     ) throws {
         let index = image.state.head.metadata.index
-        let looked = try StateStore.read(1, directory: "/data/state", disk: disk)
+        let stored = try StateStore.read(1, directory: "/data/state", schema: StateFixture.schema, disk: disk)
+        let looked = try stored.map(StoreContents.init)
+        stored?.database.close()
         let found = try StateFixture.loaded(disk)
         XCTAssertTrue(looked == found, "\(what): who only looks finds the same")
         let foundIndex = found?.head.metadata.index ?? 0
@@ -221,7 +225,9 @@ final class StateImageTests: XCTestCase {
         flipped[4096 + 17] ^= 1
         try refused(flipped, metadata)
         let receiver = ImageReceiver(1, metadata, byteCount: 0, directory: "/data/state", disk: FaultDisk())
-        XCTAssertThrowsError(try receiver.finish(checksum: 0, limits: StateLimits()))
+        XCTAssertThrowsError(
+            try receiver.finish(
+                checksum: 0, schema: StateFixture.schema, limits: StateLimits(), load: StoreContents.init))
     }
 
     func test_oneForWhichThereIsNoRoomIsNotBegun() throws {

@@ -3,8 +3,8 @@
 usage: python3 scripts/messages DESCRIPTORS TABLE FOLDER
 
 DESCRIPTORS is what protoc writes with --include_source_info --descriptor_set_out, TABLE a file like proto/swift.toml.
-Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages; services and the types of the core stand in
-FOLDER/services and FOLDER/core. FOLDER/protoc-c.descriptors is what protoc-c can read.
+Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages.
+FOLDER/protoc-c.descriptors is what protoc-c can read.
 """
 
 from __future__ import annotations
@@ -37,8 +37,6 @@ def main(arguments: list[str]) -> int:
             name = file.name.removesuffix(".proto").replace("/", "_")
             write(f"messages/{name}.pb.swift", file.name, schema.imports, writer.messages(file))
         write(f"messages/{schema.list_name}.pb.swift", "proto/", schema.imports, writer.all_messages(files))
-        write(f"services/{schema.services_name}.pb.swift", "proto/", [*schema.modules, "RaftoralTransport"], writer.services(files))
-        write("core/Commands.pb.swift", "proto/", ["RaftoralBase"], writer.core(files))
     except SchemaError as error:
         print(f"{table}: {error}", file=sys.stderr)
         return 1

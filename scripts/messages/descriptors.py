@@ -51,6 +51,7 @@ class Method:
     name: str
     path: str
     request: str
+    response: str
     is_streaming: bool
     comment: str
 
@@ -178,6 +179,7 @@ class FileReader:
                 name=method.text(1),
                 path=f"/{name}/{method.text(1)}",
                 request=method.text(2).removeprefix("."),
+                response=method.text(3).removeprefix("."),
                 is_streaming=bool(method.number(5) or method.number(6)),
                 comment=self.comments.get((*path, 2, place), ""),
             )

@@ -24,7 +24,6 @@ class Section:
     types: dict[str, str] = field(default_factory=dict)
     declared: list[str] = field(default_factory=list)
     commands: list[str] = field(default_factory=list)
-    core: list[str] = field(default_factory=list)
     required: list[str] = field(default_factory=list)
     defaults: dict[str, str] = field(default_factory=dict)
     joined: list[dict[str, str]] = field(default_factory=list)
@@ -38,9 +37,6 @@ class Schema:
         self.imports: list[str] = content.pop("imports")
         # Of the enum that lists all messages.
         self.list_name: str = content.pop("list")
-        # Of the file with the services, and the modules that have their messages.
-        self.services_name: str = content.pop("services", "Services")
-        self.modules: list[str] = content.pop("modules", [])
         # What whole messages conform to.
         self.protocol: str = content.pop("protocol", "WireMessage")
         # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
@@ -89,10 +85,6 @@ class Schema:
     def is_declared(self, item: proto.Message | proto.Enum) -> bool:
         """Whether its Swift type is written by hand, by itself or within another."""
         return self.is_within(item, self.section(item.package).declared)
-
-    def is_core(self, item: proto.Message | proto.Enum) -> bool:
-        """Whether its Swift type belongs to a module that knows nothing of protobuf."""
-        return self.is_within(item, self.section(item.package).core)
 
     def is_within(self, item: proto.Message | proto.Enum, names: list[str]) -> bool:
         parts = self.swift[item.full_name].split(".")

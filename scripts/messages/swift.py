@@ -47,17 +47,12 @@ class Writer:
                 lines += [*self.enum(enum), ""]
         for message in file.messages:
             if not message.is_map_entry:
-                if not self.schema.is_declared(message) and not self.schema.is_core(message):
+                if not self.schema.is_declared(message):
                     lines += self.declaration(message)
                 lines += [*self.coding(message), ""]
         for service in file.services:
             lines += self.paths(service)
         return "\n".join(lines)
-
-    def core(self, files: list[proto.File]) -> str:
-        """The types that do not know how they are coded."""
-        messages = [message for file in files for message in file.messages if self.schema.is_core(message)]
-        return "\n".join(line for message in messages for line in self.declaration(message))
 
     def all_messages(self, files: list[proto.File]) -> str:
         """For tests, which so need no line for a new message."""
@@ -104,7 +99,7 @@ class Writer:
 
     def declaration(self, message: proto.Message) -> list[str]:
         name = self.schema.swift[message.full_name]
-        is_message = self.is_whole(message) and not self.schema.is_core(message)
+        is_message = self.is_whole(message)
         protocols = self.schema.protocol if is_message else "Equatable, Sendable"
         if self.schema.is_command(message):
             (choice,) = self.values.choices(message)
@@ -223,9 +218,6 @@ class Writer:
 
     # Services
 
-    def services(self, files: list[proto.File]) -> str:
-        return "\n".join(line for file in files for service in file.services for line in self.service(service))
-
     def methods(self, service: proto.Service) -> tuple[str, list[tuple[str, proto.Method]]]:
         """The names of a service and of its methods in Swift."""
         name = service.full_name.split(".")[-1]
@@ -238,23 +230,17 @@ class Writer:
         name, methods = self.methods(service)
         lines = [f"/// The paths of `{service.full_name}`.", f"public enum {name}Path {{"]
         lines += [f'    public static let {quoted(method)} = "{item.path}"' for method, item in methods]
-        return [*lines, "}", ""]
-
-    def service(self, service: proto.Service) -> list[str]:
-        name, methods = self.methods(service)
-        lines = comment(service.comment or f"What answers the calls of `{service.full_name}`.")
-        lines.append(f"protocol {name}Handler {{")
+        lines += ["}", ""]
         for method, item in methods:
-            parameters = "_ stream: ServerStream"
             if not item.is_streaming:
-                parameters = f"_ call: any ServiceCall, _ request: {self.schema.swift[item.request]}"
-            lines += [*comment(item.comment, "    "), f"    func {quoted(method)}({parameters})"]
-        lines += ["}", "", f"extension {name}Handler {{", "    func register(on server: GRPCServer) {"]
-        for method, item in methods:
-            path = f"{name}Path.{method}"
-            if item.is_streaming:
-                lines.append(f"        server.streaming({path}) {{ self.{method}($0) }}")
-            else:
-                request = self.schema.swift[item.request]
-                lines.append(f"        server.unary({path}, {request}.self) {{ self.{method}($0, $1) }}")
-        return [*lines, "    }", "}", ""]
+                lines += self.request(item, f"{name}Path.{method}")
+        return lines
+
+    def request(self, method: proto.Method, path: str) -> list[str]:
+        """The router finds a method by the type of its request."""
+        lines = [f"extension {self.schema.swift[method.request]}: MethodRequest {{"]
+        lines.append(f"    package typealias Answer = {self.schema.swift[method.response]}")
+        lines.append(f"    package static var methodPath: String {{ {path} }}")
+        if any(item.name == "namespace" for item in self.schema.messages[method.request].fields):
+            lines.append("    package var requestedNamespace: String { namespace }")
+        return [*lines, "}", ""]

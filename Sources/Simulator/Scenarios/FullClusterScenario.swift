@@ -1,7 +1,5 @@
 import RaftoralBase
-import RaftoralNode
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// Starts large runs until the cluster refuses one, and terminates them. Further runs push them out of memory before their request ids
 /// may be dropped. Then the first starts are repeated.

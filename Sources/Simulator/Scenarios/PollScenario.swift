@@ -1,7 +1,4 @@
-import RaftoralBase
-import RaftoralNode
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// A worker polls while runs are terminated right behind their starts. Then its poll reaches its deadline, or the worker shuts down.
 final class PollScenario: Scenario {

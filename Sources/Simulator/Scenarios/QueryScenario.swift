@@ -1,8 +1,4 @@
-import RaftoralBase
-import RaftoralEngine
-import RaftoralNode
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// Signals a run and queries it, 3 times. The worker forces a new task with each completion, so the run is idle for moments at most.
 final class QueryScenario: Scenario {

@@ -1,6 +1,4 @@
 import RaftoralBase
-import RaftoralEngine
-import RaftoralNode
 import RaftoralTemporalMessages
 
 /// Two runs schedule activities, and the first one is terminated. A worker that asks for a rate then takes those of the second one.

@@ -1,7 +1,5 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralMessages
-import RaftoralNode
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,6 +1,3 @@
-import RaftoralBase
-import RaftoralEngine
-import RaftoralNode
 import RaftoralTemporalMessages
 import RaftoralTransport
 

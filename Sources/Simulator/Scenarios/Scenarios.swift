@@ -1,7 +1,7 @@
-@_spi(Simulation) import RaftoralNode
 import RaftoralBase
+@_spi(Simulation) import RaftoralCluster
 import RaftoralEngine
-import RaftoralStorageTesting
+@_spi(Simulation) import RaftoralNode
 
 /// A short program of Temporal's API with workflows, task queues and workers of its own. Each one would stall if a rule of liveness
 /// were broken.

@@ -1,8 +1,5 @@
 import RaftoralBase
-import RaftoralEngine
-import RaftoralNode
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// A client and another workflow signal a run faster than its worker answers. The run continues as new after a burst of further signals.
 /// The client repeats the burst, and the second run ends.

@@ -1,5 +1,3 @@
-import RaftoralEngine
-import RaftoralNode
 import RaftoralTemporalMessages
 
 /// A worker polls its sticky queue once, and is then too busy for it. The task of a signal has to reach the normal queue.

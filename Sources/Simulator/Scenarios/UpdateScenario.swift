@@ -1,9 +1,4 @@
-import RaftoralBase
-import RaftoralEngine
-import RaftoralNode
-import RaftoralProtobuf
 import RaftoralTemporalMessages
-import RaftoralTransport
 
 /// Sends 3 updates at once, of which one breaks every workflow task that it comes with. A fourth one shows that the run continues.
 final class UpdateScenario: Scenario {

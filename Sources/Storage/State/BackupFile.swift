@@ -25,56 +25,38 @@ public enum BackupFile {
     public static let format: Int64 = 1
     private static let cacheByteCount = 8 << 20
 
-    private static let schema = """
+    private static let table = """
         CREATE TABLE backup (
             only INTEGER PRIMARY KEY CHECK (only = 1), format INTEGER NOT NULL, cluster_id TEXT NOT NULL,
             node INTEGER NOT NULL, program TEXT NOT NULL, created_ms INTEGER NOT NULL, directory BLOB NOT NULL);
-        CREATE TABLE function_runs AS SELECT * FROM runs WHERE 0;
-        CREATE TABLE function_records AS SELECT * FROM records WHERE 0;
-        CREATE VIEW workflows AS SELECT
-            run, workflow_id, type, version, status, CAST(input AS TEXT) AS input, CAST(result AS TEXT) AS result,
-            failure, datetime(started_ms / 1000, 'unixepoch') AS started,
-            iif(ended_ms > 0, datetime(ended_ms / 1000, 'unixepoch'), NULL) AS ended, owner, request_id
-            FROM (SELECT * FROM runs UNION ALL SELECT * FROM function_runs);
-        CREATE VIEW steps AS SELECT
-            all_records.run AS run, workflow_id, position, kind, key AS step, CAST(value AS TEXT) AS value,
-            all_records.failure AS failure, attempt, pending, datetime(time_ms / 1000, 'unixepoch') AS time
-            FROM (SELECT * FROM records UNION ALL SELECT * FROM function_records) AS all_records
-            JOIN (SELECT run, workflow_id FROM runs UNION ALL SELECT run, workflow_id FROM function_runs) USING (run);
         """
-
-    /// A run of a function, if it is one: the store has it in a form that SQL cannot read. `events` gives its history.
-    public typealias FunctionReader =
-        @Sendable (
-            _ run: StoredExecutionRow, _ events: () throws(StorageError) -> [UInt8]
-        ) throws(StorageError) -> (run: StoredRun, records: [StoredRunRecord])?
 
     /// Makes a backup of the image of a state store at `path`, in its place. Durable, with nothing beside it, when this
     /// returns. Blocks.
-    public static func make(
-        of path: String, info: BackupInfo, disk: any Disk, functions: FunctionReader = { _, _ in nil }
+    package static func make(
+        of path: String, info: BackupInfo, schema: StateSchema, disk: any Disk
     ) throws(StorageError) {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount)
         defer { database.close() }
         try database.transaction { () throws(StorageError) in
-            try database.run(schema)
+            try database.run(table)
             try database.execute(
                 "INSERT INTO backup VALUES (1, ?, ?, ?, ?, ?, ?)", .integer(format), .text(info.clusterID),
                 .number(info.node.rawValue), .text(info.program), .integer(info.createdMilliseconds),
                 .bytes(info.directory))
-            try StateRows(database: database).describeFunctions(functions)
+            for tables in schema.tables { try tables.describeInBackup(database) }
         }
         // So that the one file is all of it, and whoever opens it need not write beside it.
         try database.run("PRAGMA journal_mode = DELETE")
     }
 
     /// Makes the file of a state store out of a backup that `read` has checked, and moves it to `directory`, durably. It
-    /// holds the ended runs indefinitely, and nothing that the machine of another cluster knew: the first batch of the new
-    /// one brings that. Blocks.
-    public static func makeStore(
-        of path: String, group: GroupID, in directory: String, disk: any Disk
+    /// keeps only the rows that no machine has in memory: the first batch of the new cluster brings the
+    /// others. Blocks.
+    package static func makeStore(
+        of path: String, group: GroupID, in directory: String, schema: StateSchema, disk: any Disk
     ) throws(StorageError) {
-        try leaveEndedRuns(in: path, disk)
+        try leaveEvictedRows(in: path, schema, disk)
         try onDisk { () throws(DiskError) in
             try disk.createDurableDirectory(directory)
             try disk.rename(path, to: StateStore.path(of: group, in: directory))
@@ -82,12 +64,11 @@ public enum BackupFile {
         }
     }
 
-    /// What a backup holds, checked to the last page. `path` is taken over: it may be written to. Blocks.
-    public static func read(
-        _ path: String, group: GroupID, disk: any Disk
+    /// Opens a backup, checked to the last page. The caller closes its database. The file may be written to. Blocks.
+    package static func read(
+        _ path: String, group: GroupID, schema: StateSchema, disk: any Disk
     ) throws(StorageError) -> (state: StoredState, info: BackupInfo) {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount)
-        defer { database.close() }
         let isBackup = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'backup'"
         guard try database.number(isBackup) == 1 else {
             throw .damaged(file: path, offset: 0, reason: "it is not a backup")
@@ -96,13 +77,13 @@ public enum BackupFile {
         guard found <= format else {
             throw .newerVersion(file: path, found: UInt32(clamping: found), known: UInt32(format))
         }
-        try StateSchema.prepare(database)
+        try schema.prepare(database)
         try database.refuseShortened(disk)
         try check(database)
         let about = try database.statement("SELECT cluster_id, node, program, created_ms, directory FROM backup")
         try about.bind([])
         defer { about.reset() }
-        guard try about.step(), let state = try StateRows(database: database).load(group: group) else {
+        guard try about.step(), let state = try StateRows(database: database, schema: schema).load(group: group) else {
             throw .damaged(file: path, offset: 0, reason: "the backup was not completed")
         }
         return (
@@ -113,16 +94,13 @@ public enum BackupFile {
         )
     }
 
-    private static func leaveEndedRuns(in path: String, _ disk: any Disk) throws(StorageError) {
+    private static func leaveEvictedRows(in path: String, _ schema: StateSchema, _ disk: any Disk) throws(StorageError)
+    {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount)
         defer { database.close() }
         try database.transaction { () throws(StorageError) in
-            try database.run(
-                """
-                DROP VIEW IF EXISTS workflows; DROP VIEW IF EXISTS steps; DROP TABLE backup;
-                DROP TABLE IF EXISTS function_runs; DROP TABLE IF EXISTS function_records;
-                """)
-            try StateRows(database: database).removeHead()
+            try database.run(schema.tables.map(\.descriptionRemoval).joined() + "DROP TABLE backup")
+            try StateRows(database: database, schema: schema).removeHead()
         }
         try database.checkpoint()
     }

@@ -118,25 +118,14 @@ package final class GroupStore {
         for waiter in failed { waiter.completion(.failure(error)) }
     }
 
-    /// As `StateStore.execution`, once the store has everything up to `index`.
-    package func execution(
-        _ wanted: WantedExecution, after index: LogIndex,
-        completion: @escaping (Result<StoredExecutionRow?, StorageError>) -> Void
+    /// As `StateStore.read`, once the store has everything up to `index`.
+    package func read<Output: Sendable>(
+        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
         whenWritten(upTo: index) { [store] result in
             if case .failure(let error) = result { return completion(.failure(error)) }
-            store.execution(wanted, completion: completion)
-        }
-    }
-
-    /// As `StateStore.forgottenExecutions`, once the store has everything up to `written`.
-    package func forgottenExecutions(
-        before index: LogIndex?, limit: Int, after written: LogIndex,
-        completion: @escaping (Result<[StoredExecutionRow], StorageError>) -> Void
-    ) {
-        whenWritten(upTo: written) { [store] result in
-            if case .failure(let error) = result { return completion(.failure(error)) }
-            store.forgottenExecutions(before: index, limit: limit, completion: completion)
+            store.read(query, completion: completion)
         }
     }
 

@@ -61,28 +61,30 @@ public final class ImageReceiver: @unchecked Sendable {
         try file?.append(piece)
     }
 
-    /// Checks the whole, and gives it its name, durably. What it holds. Blocks.
-    public func finish(checksum: UInt32, limits: StateLimits) throws(StorageError) -> StoredState {
+    /// Checks the whole file, has `load` read it, and gives it its name, durably. Blocks.
+    package func finish<State>(
+        checksum: UInt32, schema: StateSchema, limits: StateLimits, load: (StoredState) throws -> State
+    ) throws(StorageError) -> State {
         guard let file, file.byteCount == byteCount, file.checksum == checksum else {
             throw .damaged(file: path, offset: 0, reason: "what arrived is not what was sent")
         }
-        let state = try load(file.temporaryPath, limits)
-        guard state.head.metadata == metadata else {
-            throw .damaged(file: path, offset: 0, reason: "it is as of \(state.head.metadata.index)")
-        }
-        try file.finish()
-        self.file = nil
-        return state
-    }
-
-    private func load(_ path: String, _ limits: StateLimits) throws(StorageError) -> StoredState {
-        let database = try StateDatabase(path, disk: disk, cacheByteCount: limits.cacheByteCount)
+        let database = try StateDatabase(file.temporaryPath, disk: disk, cacheByteCount: limits.cacheByteCount)
         defer { database.close() }
-        try StateSchema.prepare(database)
+        try schema.prepare(database)
         try database.refuseShortened(disk)
-        guard let state = try StateRows(database: database).load(group: group) else {
+        guard let stored = try StateRows(database: database, schema: schema).load(group: group) else {
             throw .damaged(file: path, offset: 0, reason: "it holds no state")
         }
+        guard stored.head.metadata == metadata else {
+            throw .damaged(file: path, offset: 0, reason: "it is as of \(stored.head.metadata.index)")
+        }
+        let state: State
+        do { state = try load(stored) } catch {
+            throw error as? StorageError ?? .damaged(file: path, offset: 0, reason: "\(error)")
+        }
+        database.close()
+        try file.finish()
+        self.file = nil
         return state
     }
 

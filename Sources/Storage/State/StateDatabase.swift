@@ -3,7 +3,7 @@ import Glibc
 import RaftoralBase
 
 /// One connection to a SQLite database over a `StateVFS`. Used by one thread at a time.
-final class StateDatabase {
+package final class StateDatabase {
     let path: String
     let vfs: StateVFS
     private let disk: any Disk
@@ -59,7 +59,7 @@ final class StateDatabase {
 
     var isOpen: Bool { connection != nil }
 
-    func close() {
+    package func close() {
         statements = [:]
         // SQLite makes a checkpoint of what is left in the log.
         if connection != nil, journal == .writeAhead, (try? markCheckpoint()) == nil {
@@ -124,7 +124,7 @@ final class StateDatabase {
         }
     }
 
-    func run(_ sql: String) throws(StorageError) { try check(sqlite3_exec(connection, sql, nil, nil, nil)) }
+    package func run(_ sql: String) throws(StorageError) { try check(sqlite3_exec(connection, sql, nil, nil, nil)) }
 
     /// What was committed is in the database itself afterwards, and the log beside it is empty.
     func checkpoint() throws(StorageError) {
@@ -157,14 +157,34 @@ final class StateDatabase {
         return statement
     }
 
-    func execute(_ sql: String, _ values: StateValue...) throws(StorageError) {
+    /// Calls `body` with each row of a query.
+    package func each(
+        _ sql: String, _ values: [StateValue] = [], _ body: (StateStatement) -> Void
+    ) throws(StorageError) {
+        let statement = try statement(sql)
+        try statement.bind(values)
+        defer { statement.reset() }
+        while try statement.step() { body(statement) }
+    }
+
+    /// As the other `each`, for a `body` that checks the rows.
+    @_disfavoredOverload
+    package func each(_ sql: String, _ body: (StateStatement) throws -> Void) throws {
+        var failure: (any Error)?
+        try each(sql, []) { row in do { if failure == nil { try body(row) } } catch { failure = error } }
+        if let failure { throw failure }
+    }
+
+    package func execute(_ sql: String, _ values: StateValue...) throws(StorageError) { try execute(sql, values) }
+
+    package func execute(_ sql: String, _ values: [StateValue]) throws(StorageError) {
         let statement = try statement(sql)
         try statement.bind(values)
         while try statement.step() {}
     }
 
     /// One number; 0 when the query has no row.
-    func number(_ sql: String) throws(StorageError) -> Int64 {
+    package func number(_ sql: String) throws(StorageError) -> Int64 {
         let statement = try statement(sql)
         try statement.bind([])
         defer { statement.reset() }
@@ -230,17 +250,17 @@ final class DatabaseCopy {
 }
 
 /// A value of a column.
-enum StateValue {
+package enum StateValue: Sendable {
     case integer(Int64)
     case text(String)
     case bytes([UInt8])
     case null
 
-    static func number(_ value: UInt64) -> StateValue { .integer(Int64(bitPattern: value)) }
+    package static func number(_ value: UInt64) -> StateValue { .integer(Int64(bitPattern: value)) }
 }
 
 /// A prepared statement. Belongs to its database and ends with it.
-final class StateStatement {
+package final class StateStatement {
     private let statement: OpaquePointer
     private unowned let database: StateDatabase
 
@@ -296,15 +316,15 @@ final class StateStatement {
         return false
     }
 
-    func integer(_ column: Int32) -> Int64 { sqlite3_column_int64(statement, column) }
-    func number(_ column: Int32) -> UInt64 { UInt64(bitPattern: integer(column)) }
-    func isNull(_ column: Int32) -> Bool { sqlite3_column_type(statement, column) == SQLITE_NULL }
+    package func integer(_ column: Int32) -> Int64 { sqlite3_column_int64(statement, column) }
+    package func number(_ column: Int32) -> UInt64 { UInt64(bitPattern: integer(column)) }
+    package func isNull(_ column: Int32) -> Bool { sqlite3_column_type(statement, column) == SQLITE_NULL }
 
-    func bytes(_ column: Int32) -> [UInt8] {
+    package func bytes(_ column: Int32) -> [UInt8] {
         // The bytes before their count: the first call may convert.
         guard let start = sqlite3_column_blob(statement, column) else { return [] }
         return Array(UnsafeRawBufferPointer(start: start, count: Int(sqlite3_column_bytes(statement, column))))
     }
 
-    func text(_ column: Int32) -> String { String(decoding: bytes(column), as: UTF8.self) }
+    package func text(_ column: Int32) -> String { String(decoding: bytes(column), as: UTF8.self) }
 }

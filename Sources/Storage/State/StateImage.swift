@@ -17,7 +17,7 @@ public final class StateImage: @unchecked Sendable {
     func advance(_ rows: StateRows, group: GroupID, pageCount: Int) throws(StorageError) -> StateHead? {
         do throws(StorageError) {
             guard try copy(rows, pageCount: pageCount) else { return nil }
-            guard let head = try rows.head(group: group)?.head else {
+            guard let head = try rows.load(group: group)?.head else {
                 throw .damaged(file: rows.database.path, offset: 0, reason: "it holds no state")
             }
             return head

@@ -1,12 +1,12 @@
 import RaftoralBase
 import RaftoralRaft
 
-/// Keeps the state of one group in a SQLite file: what its machine knows, and every ended run indefinitely. Written behind
+/// Keeps the state of one group in a SQLite file: what its machine has in memory, and what it has evicted. Written behind
 /// the log, in batches that each bring it to a later applied index; a crash leaves it at one of them.
 ///
 /// Confined to one loop; the file is used on other threads, by one piece of work at a time.
-public final class StateStore {
-    public let group: GroupID
+package final class StateStore {
+    package let group: GroupID
     private let work: any Work
     private let file: StateFile
     private var waiting: [() -> Void] = []
@@ -15,7 +15,7 @@ public final class StateStore {
     /// Runs once nothing uses the file any more.
     private var onIdle: (() -> Void)?
 
-    public static let suffix = ".state"
+    package static let suffix = ".state"
 
     /// The connection. Only one piece of work has it at a time, and the loop not at all after the start.
     private final class StateFile: @unchecked Sendable {
@@ -50,8 +50,9 @@ public final class StateStore {
     }
 
     /// Opens the file of `group` in `directory`, and creates what is missing. Blocks.
-    public init(
-        _ group: GroupID, directory: String, disk: any Disk, work: any Work, limits: StateLimits = StateLimits()
+    package init(
+        _ group: GroupID, directory: String, schema: StateSchema, disk: any Disk, work: any Work,
+        limits: StateLimits = StateLimits()
     ) throws(StorageError) {
         self.group = group
         self.work = work
@@ -59,12 +60,12 @@ public final class StateStore {
         let path = Self.path(of: group, in: directory)
         try DamageNote.refuseNoted(path, disk)
         file = StateFile(
-            try Self.openNewest(group, directory: directory, disk: disk, limits: limits), group: group, path: path,
+            try Self.openNewest(group, directory, schema, disk, limits), group: group, path: path,
             disk: disk, limits: limits)
     }
 
     /// Throws `.damaged` when damage was found in use, as a start does. Blocks.
-    public static func refuseNotedDamage(
+    package static func refuseNotedDamage(
         of group: GroupID, in directory: String, disk: any Disk
     ) throws(StorageError) {
         try DamageNote.refuseNoted(path(of: group, in: directory), disk)
@@ -74,39 +75,30 @@ public final class StateStore {
         filePath(directory, "\(group)\(suffix)")
     }
 
-    /// What the file of `group` in `directory` holds; nil when there is none. A batch that was committed when a crash
-    /// came is brought into the file, apart from that nothing changes. A note of damage is passed over: each page that is
-    /// needed is checked, and the damaged one may not be among them. Blocks.
-    public static func read(
-        _ group: GroupID, directory: String, disk: any Disk, limits: StateLimits = StateLimits()
+    /// Opens the file of `group` in `directory` for reading; nil when there is none. The caller closes its database. A batch that was
+    /// committed when a crash came is brought into the file, apart from that nothing changes. A note of damage is ignored: each
+    /// page that is needed is checked, and the damaged one may not be among them. Blocks.
+    package static func read(
+        _ group: GroupID, directory: String, schema: StateSchema, disk: any Disk, limits: StateLimits = StateLimits()
     ) throws(StorageError) -> StoredState? {
-        let names = try disk.names(in: directory)
-        var newest: StoredState?
-        if names.contains("\(group)\(suffix)") {
-            newest = try read(group, path(of: group, in: directory), disk, limits)
-        }
-        for image in names.compactMap(IncomingImage.init(name:)) where image.group == group {
-            guard image.index > newest?.head.metadata.index ?? 0 else { continue }
-            newest = try read(group, filePath(directory, image.name), disk, limits)
-        }
-        return newest
+        try openNewestAsItIs(group, directory, schema, disk, limits)?.load(group: group)
     }
 
     /// Makes a durable store in `next` out of the one in `directory`: `batch`, the newest changes, is written to it, and then
-    /// only the runs stay in it that no machine remembers. The store of a new cluster begins with that. The one in
+    /// only the rows stay that no machine has in memory. The store of a new cluster begins with that. The one in
     /// `directory` stays as it is; without one nothing is made, nor is anything left after an error. Blocks.
-    public static func carryForgottenRuns(
-        of group: GroupID, from directory: String, to next: String, _ batch: StateBatch, disk: any Disk,
-        limits: StateLimits = StateLimits()
+    package static func carryEvictedRows(
+        of group: GroupID, from directory: String, to next: String, _ batch: StateBatch, schema: StateSchema,
+        disk: any Disk, limits: StateLimits = StateLimits()
     ) throws(StorageError) {
-        guard let source = try openNewestAsItIs(group, directory, disk, limits) else { return }
+        guard let source = try openNewestAsItIs(group, directory, schema, disk, limits) else { return }
         defer { source.database.close() }
         try onDisk { () throws(DiskError) in try disk.createDurableDirectory(next) }
         let path = path(of: group, in: next)
         do throws(StorageError) {
             let copy = StateImage(path, disk: disk)
             while try !copy.copy(source, pageCount: .max) {}
-            let rows = try open(path, disk, limits)
+            let rows = try open(path, schema, disk, limits)
             defer { rows.database.close() }
             try rows.apply(batch, group: group)
             try rows.database.transaction { () throws(StorageError) in try rows.removeHead() }
@@ -120,35 +112,27 @@ public final class StateStore {
 
     /// The store, or the image that would take its place.
     private static func openNewestAsItIs(
-        _ group: GroupID, _ directory: String, _ disk: any Disk, _ limits: StateLimits
+        _ group: GroupID, _ directory: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
     ) throws(StorageError) -> StateRows? {
         var newest: StateRows?
         var index: LogIndex = 0
         let names = try disk.names(in: directory)
         if names.contains("\(group)\(suffix)") {
-            let rows = try open(path(of: group, in: directory), disk, limits)
+            let rows = try open(path(of: group, in: directory), schema, disk, limits)
             newest = rows
-            index = try rows.head(group: group)?.head.metadata.index ?? 0
+            index = try rows.load(group: group)?.head.metadata.index ?? 0
         }
         for image in names.compactMap(IncomingImage.init(name:)) where image.group == group && image.index > index {
             newest?.database.close()
-            newest = try open(filePath(directory, image.name), disk, limits)
+            newest = try open(filePath(directory, image.name), schema, disk, limits)
             index = image.index
         }
         return newest
     }
 
-    private static func read(
-        _ group: GroupID, _ path: String, _ disk: any Disk, _ limits: StateLimits
-    ) throws(StorageError) -> StoredState? {
-        let rows = try open(path, disk, limits)
-        defer { rows.database.close() }
-        return try rows.load(group: group)
-    }
-
     /// An image that another node sent takes the place of the store when it is newer: a crash came before it could.
     private static func openNewest(
-        _ group: GroupID, directory: String, disk: any Disk, limits: StateLimits
+        _ group: GroupID, _ directory: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
     ) throws(StorageError) -> StateRows {
         let names = try onDisk { () throws(DiskError) in try disk.list(directory) }
         for name in names where IncomingImage.isPartial(name, of: group) {
@@ -156,11 +140,11 @@ public final class StateStore {
         }
         let path = path(of: group, in: directory)
         let images = names.compactMap(IncomingImage.init(name:)).filter { $0.group == group }
-        let rows = try open(path, disk, limits)
+        let rows = try open(path, schema, disk, limits)
         guard let newest = images.max(by: { $0.index < $1.index }) else { return rows }
         let known: LogIndex
         do throws(StorageError) {
-            known = try rows.head(group: group)?.head.metadata.index ?? 0
+            known = try rows.load(group: group)?.head.metadata.index ?? 0
         } catch {
             rows.database.close()
             throw error
@@ -171,7 +155,7 @@ public final class StateStore {
         }
         try replace(rows.database, path, by: filePath(directory, newest.name), disk)
         for image in images where image != newest { try StateFiles.remove(filePath(directory, image.name), disk) }
-        return try open(path, disk, limits)
+        return try open(path, schema, disk, limits)
     }
 
     /// Closes the database, and gives the file at `image`, which is durable, its name. A crash leaves one or the other.
@@ -197,18 +181,18 @@ public final class StateStore {
     }
 
     private static func open(
-        _ path: String, _ disk: any Disk, _ limits: StateLimits
+        _ path: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
     ) throws(StorageError) -> StateRows {
         let database = try StateDatabase(path, disk: disk, cacheByteCount: limits.cacheByteCount)
         // A crash may have left committed transactions in the log beside the file.
         try database.checkpoint()
-        try StateSchema.prepare(database)
+        try schema.prepare(database)
         try database.refuseShortened(disk)
-        return StateRows(database: database)
+        return StateRows(database: database, schema: schema)
     }
 
-    /// What the machine knew as of the newest batch; nil before the first one. Blocks: for the start only.
-    public func load() throws(StorageError) -> StoredState? { try file.rows.load(group: group) }
+    /// Nil before the first batch. Blocks, and so does reading its database: for the start only.
+    package func load() throws(StorageError) -> StoredState? { try file.rows.load(group: group) }
 
     /// Writes a group's first state durably. Blocks: for the start only.
     package func begin(with batch: StateBatch) throws(StorageError) {
@@ -220,7 +204,7 @@ public final class StateStore {
     /// Writes the batch durably and as a whole. After `.noSpace` the store is as it was, and the same batch may be
     /// tried again; after any other error only a restart tells. `completion` runs once, on the loop, never before this
     /// call has returned.
-    public func apply(_ batch: StateBatch, completion: @escaping (Result<Void, StorageError>) -> Void) {
+    package func apply(_ batch: StateBatch, completion: @escaping (Result<Void, StorageError>) -> Void) {
         // However many reads wait: without the batch, the log grows until commands are refused.
         perform(completion, isNext: true) { file throws(StorageError) in
             try file.rows.apply(batch, group: file.group)
@@ -231,19 +215,19 @@ public final class StateStore {
 
     /// The image that `IncomingImage` has left at `path` takes the place of the file, whole or not at all. After
     /// `.noSpace` it may be tried again. `completion` as that of `apply`.
-    public func adopt(_ path: String, completion: @escaping (Result<Void, StorageError>) -> Void) {
+    package func adopt(_ path: String, completion: @escaping (Result<Void, StorageError>) -> Void) {
         perform(completion) { file throws(StorageError) in
             for image in file.images { image.end() }
             file.images = []
             try Self.replace(file.rows.database, file.path, by: path, file.disk)
-            file.rows = try Self.open(file.path, file.disk, file.limits)
+            file.rows = try Self.open(file.path, file.rows.schema, file.disk, file.limits)
         }
     }
 
     /// Copies up to `byteCount` more bytes into `image`, which becomes the store as it is when the last one is there:
     /// batches that are written in between are taken over. The state that it holds, once it is whole and durable but for
     /// its name; nil before. After a failure nothing of the image is left. `completion` as that of `apply`.
-    public func advance(
+    package func advance(
         _ image: StateImage, byteCount: Int, completion: @escaping (Result<StateHead?, StorageError>) -> Void
     ) {
         perform(completion) { file throws(StorageError) in
@@ -257,43 +241,16 @@ public final class StateStore {
         }
     }
 
-    /// Up to `limit` runs, newest first, without their records.
-    public func list(
-        _ filter: RunFilter, limit: Int, completion: @escaping (Result<[StoredRun], StorageError>) -> Void
+    /// Runs `query` on the store's thread. `completion` as that of `apply`.
+    package func read<Output: Sendable>(
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
-        perform(completion) { file throws(StorageError) in try file.rows.list(filter, limit: limit) }
-    }
-
-    /// The run and its records; nil when there is none.
-    public func run(
-        _ index: LogIndex, completion: @escaping (Result<(StoredRun, [StoredRunRecord])?, StorageError>) -> Void
-    ) {
-        perform(completion) { file throws(StorageError) in
-            let slot = StateValue.number(index.rawValue)
-            guard let run = try file.rows.runs(where: "run = ?", [slot]).first else { return nil }
-            return (run, try file.rows.records(where: "run = ? ORDER BY position", [slot]))
-        }
-    }
-
-    /// A run that SDK workers have advanced, with its history; nil when there is none.
-    public func execution(
-        _ wanted: WantedExecution, completion: @escaping (Result<StoredExecutionRow?, StorageError>) -> Void
-    ) {
-        perform(completion) { file throws(StorageError) in try file.rows.execution(wanted) }
-    }
-
-    /// Up to `limit` such runs that no machine remembers, newest first, without their histories.
-    public func forgottenExecutions(
-        before index: LogIndex?, limit: Int,
-        completion: @escaping (Result<[StoredExecutionRow], StorageError>) -> Void
-    ) {
-        perform(completion) { file throws(StorageError) in
-            try file.rows.forgottenExecutions(before: index, limit: limit)
-        }
+        perform(completion) { file throws(StorageError) in try query(file.rows.database) }
     }
 
     /// Ends what is under way, then closes the file. What waited behind it fails.
-    public func close(completion: @escaping () -> Void = {}) {
+    package func close(completion: @escaping () -> Void = {}) {
         isClosed = true
         guard isBusy else {
             file.close()

@@ -18,7 +18,7 @@ public final class GRPCServer {
     /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
     public var authorize: ((Caller) -> GRPCStatus?)?
 
-    /// While it is set, the server sends its clients away, and their calls fail with it (`RoutePolicy.Dismissal`).
+    /// While it is set, the server sends its clients away, and their calls fail with it (`Method.Dismissal`).
     package var dismissal: GRPCStatus? {
         didSet {
             guard let dismissal, oldValue == nil else { return }

@@ -3,28 +3,14 @@ import RaftoralBase
 
 /// How the calls of one path differ from those of others.
 package struct RoutePolicy {
-    /// What becomes of a call while its server sends clients away.
-    package enum Dismissal {
-        /// It is served, and its connection stays: a call of a node, an operator or a load balancer.
-        case stays
-        /// It is served, and its connection gets a GOAWAY.
-        case leaves
-        /// It fails, and its connection gets a GOAWAY.
-        case fails
-    }
-
     /// Nil: `WireLimits.messageByteCountMax`.
     package var requestByteCountMax: Int?
     package var answerByteCountMax: Int?
-    package var dismissal = Dismissal.stays
+    package var dismissal = Method.Dismissal.stays
     /// `GRPCServer.probeCallers` checks the connections that have carried such a call.
     package var isCallerProbed = false
 
-    package init(requestByteCountMax: Int? = nil, answerByteCountMax: Int? = nil, dismissal: Dismissal = .stays) {
-        self.requestByteCountMax = requestByteCountMax
-        self.answerByteCountMax = answerByteCountMax
-        self.dismissal = dismissal
-    }
+    package init() {}
 }
 
 /// What answers the calls of one path.

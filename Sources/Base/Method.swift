@@ -1,0 +1,56 @@
+/// A row of proto/methods.toml: what the router does for a call before the handler runs.
+package struct Method: Sendable {
+    /// Who may call. docs/operating/security.md describes the roles.
+    package enum Role: Sendable {
+        case anyone, reader, operator_, worker, readerOrWorker, admin
+        /// Nodes of the cluster, and those that join it.
+        case peer, peerOrReader, peerOrAdmin
+    }
+
+    /// Which node answers. Other nodes forward the call to the leader of the workflows.
+    package enum Node: Sendable { case any, leader }
+
+    /// What happens to a call while its server sends clients away.
+    package enum Dismissal: Sendable {
+        /// It is served, and its connection stays: a call of a node, an operator or a load balancer.
+        case stays
+        /// It is served, and its connection gets a GOAWAY.
+        case leaves
+        /// It fails, and its connection gets a GOAWAY.
+        case fails
+    }
+
+    package enum Size: Sendable {
+        case normal
+        /// The answer may carry an event that is as large as the largest request.
+        case largeAnswer
+        /// Requests and answers carry log entries, or the calls of clients.
+        case peer
+    }
+
+    /// `/package.Service/Method`
+    package let path: String
+    package let role: Role
+    package let hasNamespace: Bool
+    /// The lowest protocol level of the cluster at which the method is served.
+    package let level: UInt32
+    /// The method is not served while runs of release 0.1.0 are converted.
+    package let needsRuns: Bool
+    package let node: Node
+    package let whenUnready: Dismissal
+    package let size: Size
+
+    package init(
+        _ path: String, role: Role, hasNamespace: Bool = false, level: UInt32 = 0, needsRuns: Bool = false,
+        node: Node = .any, whenUnready: Dismissal = .stays, size: Size = .normal
+    ) {
+        self.path = path
+        self.role = role
+        self.hasNamespace = hasNamespace
+        self.level = level
+        self.needsRuns = needsRuns
+        self.node = node
+        self.whenUnready = whenUnready
+        self.size = size
+    }
+}

@@ -1,0 +1,76 @@
+import RaftoralBase
+import RaftoralTransport
+
+extension Cluster {
+    /// Leaves in order: no new calls, leadership handed over, calls under way finished, all within `grace`.
+    /// Nil: the configured grace. Where a shutdown is under way already, this waits for it.
+    package func shutdown(grace: Nanoseconds? = nil) async {
+        guard node.phase == .running else {
+            await wait(until: .max) { false }
+            return await closeInTime()
+        }
+        node.phase = .draining
+        let deadline = node.clock.now + (grace ?? .milliseconds(node.limits.node.shutdownGraceMilliseconds))
+        listener.close()
+        for service in services { service.drain() }
+        health.leave()
+        var isDrained = false
+        server.drain(grace: deadline - node.clock.now) { isDrained = true }
+        handOverLeadership()
+        await wait(until: deadline) { [unowned self] in
+            groups.allSatisfy { !$0.isLeader || $0.successor() == nil }
+                && server.openCallCount <= peers.inboundStreams.count
+        }
+        // Only the peers' own streams are left; they would never end by themselves.
+        for (_, stream) in peers.inboundStreams {
+            stream.finish(GRPCStatus(code: .unavailable, message: "node \(node.id) is shutting down"))
+        }
+        // The answers of the last calls are still on their way, and peers learn of the end; who does not listen
+        // any more is not waited for long.
+        let farewell = min(deadline, node.clock.now + .milliseconds(node.limits.node.farewellMilliseconds))
+        await wait(until: deadline) { [unowned self] in
+            isDrained || server.openCallCount == 0 && node.clock.now >= farewell
+        }
+        await closeInTime()
+    }
+
+    /// A disk that does not end its last write keeps the data directory, but not the caller.
+    private func closeInTime() async {
+        let end = Promise<Void>()
+        let timer = node.clock.schedule(after: .milliseconds(node.limits.node.closeMilliseconds)) { end.fulfill(()) }
+        close { end.fulfill(()) }
+        await end.wait()
+        timer.cancel()
+    }
+
+    private func handOverLeadership() {
+        for group in groups where group.isLeader {
+            guard let successor = group.successor(where: disk.isHealthy) ?? group.successor() else { continue }
+            group.core.transferLeadership(to: successor)
+        }
+        node.requestTurn()
+    }
+
+    /// Waits until `condition` holds, `deadline` passes, or the node stops. Checks once a turn; turns come at least once a tick.
+    package func wait(until deadline: Nanoseconds, _ condition: @escaping () -> Bool) async {
+        if condition() || node.phase == .stopped { return }
+        await withCheckedContinuation { continuation in
+            // The node may have stopped before this runs; no turn would come any more.
+            if node.phase == .stopped { return continuation.resume() }
+            conditions.waiters.append((deadline, condition, continuation))
+            node.requestTurn()
+        }
+    }
+}
+
+/// Tasks that wait for a condition of the cluster.
+final class ConditionWaiters {
+    var waiters: [(deadline: Nanoseconds, condition: () -> Bool, task: CheckedContinuation<Void, Never>)] = []
+
+    func resume(now: Nanoseconds) {
+        guard !waiters.isEmpty else { return }
+        for index in waiters.indices.reversed() where now >= waiters[index].deadline || waiters[index].condition() {
+            waiters.remove(at: index).task.resume()
+        }
+    }
+}

@@ -1,0 +1,376 @@
+import Logging
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTransport
+
+/// This node's part of a cluster: replicates the bytes of its groups, and knows nothing of what they mean. Confined to one loop:
+/// callbacks fill the inboxes of its parts, and `turn` acts.
+public final class Cluster {
+    package let node: NodeContext
+    package let router: Router
+    package let memberList = MemberList()
+    /// Called once when the node stops by itself: it was removed from the cluster, or its disk failed.
+    package var onStop: (NodeError) -> Void = { _ in }
+    /// Answers a peer's envelope that carries a command instead of a Raft message.
+    package var onCommand: (any ServiceCall, RaftEnvelope) -> Void = { call, _ in
+        call.fail(.unimplemented, "no commands")
+    }
+
+    let groups: [RaftGroup]
+    let server: GRPCServer
+    let listener: any Listener
+    let durableLog: DurableLog
+    let peers: PeerTable
+    let admission: PeerAdmission
+    let disk: DiskMonitor
+    let snapshotSender: SnapshotSender
+    let readiness: Readiness
+    let health: HealthService
+    let conditions = ConditionWaiters()
+    private let localGroup: LocalGroup
+    private let gate: NodeStarter.Gate
+    private let turns: NodeTurns
+    let writes: WriteQueue
+    private let time: ClusterTime
+    private let mailbox: Mailbox
+    private let stores: GroupStores
+    let catchUps: CatchUpSender
+    private let snapshotReceiver: SnapshotReceiver
+    private let backups: BackupServer
+    let reconciler: MembershipReconciler
+    private let watch: ClusterWatch
+    private let operators: ClusterService
+
+    /// Of `group`.
+    private(set) var services: [any GroupService] = []
+    private(set) var stopReason: NodeError?
+    private var answers = DoubleBuffer<CallerAnswer>()
+    private var isStartingWrites = false
+    private var tickTimer: (any ScheduledTimer)?
+    /// Nil once the data directory is free.
+    private var closeCompletions: [() -> Void]? = []
+
+    init(_ opened: OpenedNode, _ starter: NodeStarter) {
+        let (node, groups) = (opened.node, opened.groups)
+        (self.node, self.groups, durableLog) = (node, groups, opened.durableLog)
+        (server, listener, gate, turns) = (starter.server, starter.listener, starter.gate, starter.turns)
+        let greeting = PeerHandshake(
+            clusterID: node.clusterID, nodeID: node.id, address: node.address, instance: opened.instance)
+        let links = PeerLinks(
+            environment: node.environment, limits: node.limits, logger: starter.logger, greeting: greeting)
+        peers = PeerTable(node: node, groups: groups, membership: opened.membership, links: links)
+        admission = PeerAdmission(
+            node: node, groups: groups, peers: peers, instance: opened.instance, directory: opened.directory.path)
+        writes = WriteQueue(
+            log: durableLog, clock: node.clock, metrics: node.metrics, byteCountMax: node.limits.log.batchByteCountMax,
+            fullDiskRetry: .milliseconds(node.limits.node.fullDiskRetryMilliseconds))
+        disk = DiskMonitor(node: node, groups: groups, peers: peers, writes: writes, durableLog: durableLog)
+        time = ClusterTime(node: node, groups: groups, peers: peers)
+        mailbox = Mailbox(node: node, groups: groups, peers: peers, disk: disk, time: time)
+        stores = GroupStores(opened, disk: disk)
+        let membershipGroup = LocalGroup(groups[0], node: node, peers: peers, disk: disk, time: time, store: nil)
+        localGroup = LocalGroup(
+            groups[1], node: node, peers: peers, disk: disk, time: time, store: stores[groups[1].id])
+        catchUps = CatchUpSender(node: node, groups: groups, durableLog: durableLog, peers: peers, mailbox: mailbox)
+        snapshotSender = SnapshotSender(node: node, groups: groups, stores: stores, catchUps: catchUps)
+        snapshotReceiver = SnapshotReceiver(node: node, groups: groups, stores: stores, peers: peers, mailbox: mailbox)
+        backups = BackupServer(
+            node: node, stores: stores, group: localGroup, membershipGroup: membershipGroup,
+            membership: opened.membership)
+        reconciler = MembershipReconciler(node: node, groups: groups, membershipGroup: membershipGroup, peers: peers)
+        watch = ClusterWatch(node: node, groups: groups, peers: peers)
+        operators = ClusterService(
+            node: node, groups: groups, membershipGroup: membershipGroup, peers: peers, disk: disk,
+            reconciler: reconciler)
+        readiness = Readiness(node: node, groups: groups, disk: disk, reconciler: reconciler, server: server)
+        health = HealthService(node: node, readiness: readiness, server: server)
+        router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
+    }
+
+    // MARK: - For the wiring
+
+    /// The group that is not the membership.
+    package var group: any Group { localGroup }
+    package var machine: any StateMachine { localGroup.raft.machine }
+    package var membership: MembershipState { peers.membership.state }
+    package var status: ClusterStatusResponse { operators.status }
+    package var role: NodeRole { groups[0].role }
+    package var unreadyReasons: [String] { readiness.reasons }
+    package var diskProblem: String? { disk.problem(node.clock.now) }
+
+    package func add(_ service: any GroupService) {
+        services.append(service)
+        readiness.services = services
+    }
+
+    /// From now on the listener accepts connections.
+    package func admitClients() { gate.isOpen = true }
+
+    /// Connects the parts, and starts the ticks. Work that is in flight when a node stops may end after the node is gone.
+    func begin() {
+        turns.cluster = self
+        node.turn = turns.request
+        node.onFailure = { [weak self] in self?.stop(because: $0) }
+        writes.onWritten = { [weak self] in self?.didWrite($0) }
+        writes.onFailed = { [node] in node.stop(because: .storage($0)) }
+        writes.onTimed = { [weak disk] in disk?.recordWrite(took: $0) }
+        stores.neededIndex = { [weak snapshotSender] in snapshotSender?.oldestIndex(of: $0) }
+        for group in groups {
+            group.onSnapshotWanted = { [unowned snapshotSender] in snapshotSender.snapshot(of: $0) }
+            group.servesMember = { [unowned catchUps] in catchUps.serve($0, $1, after: $2) }
+        }
+        readiness.onChange = { [unowned health] in health.changed() }
+        watchLinks()
+        registerServices()
+        admission.begin()
+        scheduleTick()
+        node.requestTurn()
+    }
+
+    private func watchLinks() {
+        // Dropped proposals are repeated after their usual time; at once would only add to the backlog.
+        peers.links.onDropped = { [unowned self] peer in
+            node.metrics.droppedPeerMessageCount += 1
+            for group in groups where group.isLeader { group.core.reportUnreachable(peer) }
+        }
+        peers.links.onUnreachable = { [unowned self] peer in
+            node.metrics.unreachablePeerCount += 1
+            for group in groups where group.isLeader { group.core.reportUnreachable(peer) }
+            for group in groups where group.leader == peer { group.proposals.proposeAllAgain() }
+            for group in groups { snapshotSender.giveUp(peer, group.id) }
+        }
+        peers.links.onHandshakeWanted = { [unowned admission] in admission.ask($0) }
+        peers.links.onSnapshotSent = { [unowned snapshotSender] peer, group, succeeded in
+            if !succeeded { snapshotSender.giveUp(peer, group) }
+        }
+    }
+
+    private func registerServices() {
+        let budget = SnapshotBudget(
+            byteCountMax: UInt64(node.limits.node.snapshotPartByteCount), snapshotCountMax: UInt64(groups.count))
+        RaftService(node: node, admission: admission, mailbox: mailbox, snapshotBudget: budget, propose: onCommand)
+            .register(on: router)
+        router.serve { [snapshotSender] call, request in snapshotSender.read(request) { call.complete($0) } }
+        operators.register(on: router)
+        backups.register(on: router)
+        health.register(on: router)
+        ReflectionService.register(on: router, of: server)
+        router.open(access: node.configuration.access)
+    }
+
+    // MARK: - The turn
+
+    /// The way of the data: everything that came since the last turn, in a fixed order.
+    func turn() {
+        guard node.phase != .stopped else { return }
+        let now = node.clock.now
+        stepInbox()
+        catchUps.advance()
+        for group in groups {
+            group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
+            group.askForReads(now: now)
+        }
+        for group in groups { group.takeTurn(now: now) { carryOut($0, of: group) } }
+        isStartingWrites = true
+        writes.start()
+        isStartingWrites = false
+        answerCallers()
+        stores.update()
+        conditions.resume(now: now)
+    }
+
+    private func stepInbox() {
+        if mailbox.inbox.isEmpty { return }
+        var messages = mailbox.inbox.take()
+        defer { mailbox.inbox.release(&messages) }
+        for (group, message) in messages {
+            guard let group = groups[group], hasCapacity(for: message, in: group) else { continue }
+            if message.kind == .snapshot, snapshotReceiver.takesCareOf(message, group) { continue }
+            group.step(message, milliseconds: time.stampMilliseconds(for: group))
+        }
+    }
+
+    /// A message that finds no capacity is dropped; Raft sends it again.
+    private func hasCapacity(for message: Message, in group: RaftGroup) -> Bool {
+        switch message.kind {
+        case .propose: disk.fullDisk(of: group) == nil && !group.isAheadOfStore
+        case .append: !group.isAheadOfStore
+        default: true
+        }
+    }
+
+    private func carryOut(_ output: RaftGroup.Output, of group: RaftGroup) {
+        for message in output.messages { send(message, of: group) }
+        if group.injectedBugs.contains(.respondsBeforeWritten) {
+            for response in output.writes.flatMap(\.responses) where response.to != node.id {
+                send(response, of: group)
+            }
+        }
+        for message in output.writes {
+            writes.add(message, group: group.id, changesOnlyCommit: group.changesOnlyCommit(message))
+        }
+        // Unless a disk knows that the new members count, the old ones may be gone, and no leader could be elected.
+        if output.configurationChanged { writes.writeCommit(of: group.id) }
+        if !output.answers.isEmpty { answers.append(contentsOf: output.answers) }
+        guard group === localGroup.raft else { return }
+        router.follow(leader: group.leader)
+        for service in services { service.didApply() }
+    }
+
+    private func send(_ message: Message, of group: RaftGroup) {
+        let isSent = mailbox.send(message, of: group.id)
+        guard message.kind == .snapshot, let snapshot = message.snapshot else { return }
+        // Unless its failure is reported, a snapshot counts as in flight indefinitely.
+        guard isSent else { return group.core.reportSnapshot(message.to, succeeded: false) }
+        snapshotSender.didSend(snapshot, to: message.to, group.id)
+    }
+
+    private func answerCallers() {
+        // Answers may lead to new proposals, which join the next turn.
+        if !answers.isEmpty {
+            var ready = answers.take()
+            for answer in ready { answer.complete() }
+            answers.release(&ready)
+        }
+        if groups.contains(where: { $0.core.hasReady }) { node.requestTurn() }
+    }
+
+    private func didWrite(_ items: [WriteQueue.Item]) {
+        guard node.phase != .stopped else { return }
+        for item in items {
+            guard let group = groups[item.group] else { continue }
+            do {
+                let incoming = group.incoming
+                for response in try group.written(item.message) { mailbox.send(response, of: group.id) }
+                guard item.message.snapshot != nil, let incoming else { continue }
+                if group === localGroup.raft { for service in services { service.didInstallSnapshot() } }
+                node.reconcileSoon()
+                stores.adopt(incoming, in: group)
+            } catch {
+                return stop(because: error)
+            }
+        }
+        // Within a turn, the rest of that turn does what follows.
+        if !isStartingWrites { node.requestTurn() }
+    }
+
+    // MARK: - Ticks
+
+    private func scheduleTick() {
+        disk.recordTick(node.clock.now)
+        tickTimer = node.clock.schedule(after: .milliseconds(node.limits.raft.tickMilliseconds)) { [unowned self] in
+            guard node.phase != .stopped else { return }
+            scheduleTick()
+            tick()
+        }
+    }
+
+    private func tick() {
+        let now = node.clock.now
+        for group in groups {
+            answers.append(contentsOf: group.tick(now: now) { disk.unansweredReason(group, now) })
+            refuseUnreachableReads(of: group)
+            node.metrics.sample(group)
+        }
+        readiness.tick()
+        for service in services { service.tick() }
+        snapshotSender.tick()
+        catchUps.tick()
+        for group in groups { durableLog.retain(group.id, after: snapshotSender.oldestIndex(of: group.id)) }
+        snapshotReceiver.tick()
+        if now >= node.reconcileAt {
+            node.reconcileAt = now + .milliseconds(node.limits.node.reconcileMilliseconds)
+            reconcile(now: now)
+        }
+        node.requestTurn()
+    }
+
+    /// The leader has confirmed these reads, but this node has no space for the entries that they must see.
+    private func refuseUnreachableReads(of group: RaftGroup) {
+        guard group.reads.hasConfirmed, disk.isLeftBehind(in: group), let refusal = disk.fullDiskRefusal(of: group)
+        else { return }
+        answers.append(contentsOf: group.reads.takeConfirmed().map { CallerAnswer($0, .failure(refusal)) })
+    }
+
+    private func reconcile(now: Nanoseconds) {
+        reconciler.reconcile(now: now)
+        guard node.phase != .stopped else { return }
+        memberList.update(membership.members)
+        peers.forgetFormerMembers()
+        disk.watch(now)
+        admission.tick(now: now)
+        watch.watch(now)
+        if localGroup.isLeader {
+            localGroup.raft.watchLogs(now)
+            // A poll that a cut-off node has forwarded would take a task, which then waits for its timeout.
+            if membership.members.contains(where: { !peers.isFresh($0.nodeID, now) }) { server.probeCallers() }
+        }
+        for service in services { service.reconcile(now: now) }
+    }
+
+    // MARK: - The end
+
+    private func stop(because error: NodeError) {
+        guard node.phase != .stopped else { return }
+        stopReason = error
+        node.log(.error, "node stops", ["reason": "\(error)"])
+        close()
+        onStop(error)
+    }
+
+    /// Stops at once. `completion` runs when the log has ended its last write and the data directory is free.
+    package func close(completion: @escaping () -> Void = {}) {
+        guard closeCompletions?.append(completion) != nil else { return completion() }
+        guard node.phase != .stopped else { return }
+        node.phase = .stopped
+        node.turn = nil
+        tickTimer?.cancel()
+        turns.end()
+        writes.stop()
+        for service in services { service.stop() }
+        // Results that were found in this turn have not reached their callers yet.
+        for answer in answers.take() { answer.complete() }
+        for group in groups {
+            for completion in group.proposals.removeAll() + group.reads.removeAll() {
+                completion(.failure(.shuttingDown))
+            }
+        }
+        backups.close()
+        snapshotSender.close()
+        peers.links.close()
+        router.close()
+        listener.close()
+        server.drain(grace: 0) {}
+        durableLog.close {
+            self.snapshotReceiver.close { self.stores.close { self.admission.close(completion: self.didClose) } }
+        }
+        conditions.resume(now: .max)
+    }
+
+    private func didClose() {
+        stores.directory.close()
+        for completion in closeCompletions.take() ?? [] { completion() }
+    }
+}
+
+/// The node's place in the loop's turn: before that of everything that flushes what it writes. Keeps the cluster alive until it
+/// has ended.
+final class NodeTurns {
+    var cluster: Cluster?
+    private(set) var request: (any TurnRequest)?
+
+    init(_ turns: any Turns) {
+        request = turns.register { [unowned self] in cluster?.turn() }
+    }
+
+    func end() {
+        request?.unregister()
+        request = nil
+        cluster = nil
+    }
+
+    deinit { request?.unregister() }
+}

@@ -1,0 +1,98 @@
+import RaftoralBase
+import RaftoralStorage
+
+/// Keeps the state stores of all groups up to date, and compacts the log behind them.
+final class GroupStores {
+    let node: NodeContext
+    let directory: DataDirectory
+    let schema: StateSchema
+    /// The index after which other nodes still need the group's log; nil when none does.
+    var neededIndex: (GroupID) -> LogIndex? = { _ in nil }
+    private let stores: FlatMap<GroupID, GroupStore>
+    private let groups: [RaftGroup]
+    private let durableLog: DurableLog
+    private let disk: DiskMonitor
+
+    init(_ opened: OpenedNode, disk: DiskMonitor) {
+        (node, directory, schema) = (opened.node, opened.directory, opened.schema)
+        (stores, groups, durableLog) = (opened.stores, opened.groups, opened.durableLog)
+        self.disk = disk
+        // A full disk keeps commands out as long as a store waits for space.
+        for (group, store) in stores {
+            store.onSpace = { [node, disk] error in
+                let shortage = if case .noSpace(let error)? = error { error.shortage } else { nil as DiskShortage? }
+                disk.recordSpace(for: "the state of group \(group)", shortage)
+                guard let error else { return }
+                node.log(
+                    .warning, "cannot bring the state store up to date", ["group": "\(group)", "error": "\(error)"])
+            }
+        }
+    }
+
+    subscript(group: GroupID) -> GroupStore? { stores[group] }
+
+    /// Calls back once the group's store holds everything that is applied now.
+    func whenCurrent(_ id: GroupID, completion: @escaping (Result<GroupStore, StorageError>) -> Void) {
+        guard let store = stores[id], let group = groups[id], node.phase != .stopped else {
+            return completion(.failure(.closed))
+        }
+        store.whenWritten(upTo: group.appliedIndex) { completion($0.map { store }) }
+        node.requestTurn()
+    }
+
+    /// Brings the state stores up to date that are behind by more than their limits, or that hold the log up.
+    func update() {
+        for group in groups {
+            guard let store = stores[group.id], store.state == .idle else { continue }
+            let isHoldingLogUp = holdsLogUp(group)
+            guard group.wantsStoring || isHoldingLogUp || store.isAwaited else { continue }
+            let batch = group.takeBatch()
+            let index = batch.head.metadata.index
+            store.write(batch) { [weak self] result in
+                guard let self, node.phase != .stopped else { return }
+                switch result {
+                case .success:
+                    node.metrics.stateBatchCount += 1
+                    let keepsEntries = !isHoldingLogUp && !disk.isFull
+                    let needed = neededIndex(group.id)
+                    durableLog.retain(group.id, after: needed)
+                    let end = group.didStore(
+                        upTo: index, keepsEntries: keepsEntries, held: isHoldingLogUp ? nil : needed,
+                        sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
+                    if let end { durableLog.compact(group.id, upTo: end) }
+                case .failure(let error):
+                    node.stop(because: .storage(error))
+                }
+            }
+        }
+    }
+
+    /// The log is longer than it should be for the sake of entries of this group that the store could hold.
+    private func holdsLogUp(_ group: RaftGroup) -> Bool {
+        durableLog.lastEntryHoldingOldestSegment(of: group.id).map { $0 <= group.appliedIndex } ?? false
+    }
+
+    /// What the group has installed becomes its state store.
+    func adopt(_ incoming: IncomingState, in group: RaftGroup) {
+        stores[group.id]?.adopt(incoming.path, index: incoming.metadata.index) { [weak self] result in
+            guard let self, node.phase != .stopped else { return }
+            switch result {
+            case .success:
+                node.metrics.images.installed += 1
+            case .failure(let error): node.stop(because: .storage(error))
+            }
+        }
+    }
+
+    /// `completion` runs when no state store is in use any more.
+    func close(completion: @escaping () -> Void) {
+        var openCount = stores.count
+        if openCount == 0 { return completion() }
+        for (_, store) in stores {
+            store.close {
+                openCount -= 1
+                if openCount == 0 { completion() }
+            }
+        }
+    }
+}

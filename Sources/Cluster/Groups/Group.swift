@@ -1,0 +1,72 @@
+import RaftoralBase
+import RaftoralStorage
+import RaftoralTelemetry
+
+/// A replicated group, as the services of its state machine use it.
+package protocol Group: AnyObject {
+    var id: GroupID { get }
+    var node: NodeContext { get }
+    var leader: NodeID { get }
+    var isLeader: Bool { get }
+    var term: Term { get }
+    /// Meaningful on the leader only.
+    var leadingSince: Nanoseconds { get }
+    /// The cluster's time in Unix milliseconds, for what is proposed now. Meaningful on the leader only.
+    var milliseconds: Int64 { get }
+    var appliedIndex: LogIndex { get }
+    /// The highest level that all members of the cluster know.
+    var protocolLevel: UInt32 { get }
+    /// False while a full disk keeps commands out.
+    var takesCommands: Bool { get }
+    /// Of this node's proposals that are not applied yet.
+    var proposalCount: Int { get }
+
+    /// The members of the cluster, in order.
+    var members: [NodeID] { get }
+    /// This node was removed from the cluster.
+    var isRemoved: Bool { get }
+    /// Also true for a removed node that a group still counts.
+    func isMember(_ node: NodeID) -> Bool
+    /// For how long a member has applied nothing, as the leader knows: it is silent, or its disk takes no writes.
+    func failureTime(of member: NodeID) -> Nanoseconds
+
+    /// Calls `completion` once. After a success the machine has applied the payload, with `proposal`.
+    func propose(
+        _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
+        completion: @escaping (Result<Void, CommandError>) -> Void)
+    /// Calls back once this node's state is at least as new as everything acknowledged anywhere before this call.
+    func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void)
+    /// Runs `query` on the store's thread, once the store has everything up to `index`.
+    func readStore<Output: Sendable>(
+        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, StorageError>) -> Void)
+}
+
+/// Acts on what a group's machine has applied. The cluster calls it on the loop.
+package protocol GroupService: AnyObject {
+    /// The group may have applied entries, or have another leader.
+    func didApply()
+    /// A snapshot has replaced the machine's state: the entries in between were never applied here.
+    func didInstallSnapshot()
+    /// Called with each tick of Raft.
+    func tick()
+    /// Called a few times a second, to compare what is with what should be.
+    func reconcile(now: Nanoseconds)
+    /// The node shuts down, and answers the calls in flight. Calls that wait long should go to another node.
+    func drain()
+    func stop()
+    /// Why the node is not ready; nil when this service is.
+    var unreadyReason: String? { get }
+    func collect(into exposition: inout Exposition)
+}
+
+extension GroupService {
+    package func didApply() {}
+    package func didInstallSnapshot() {}
+    package func tick() {}
+    package func reconcile(now: Nanoseconds) {}
+    package func drain() {}
+    package func stop() {}
+    package var unreadyReason: String? { nil }
+    package func collect(into exposition: inout Exposition) {}
+}

@@ -1,0 +1,121 @@
+import RaftoralBase
+import RaftoralRouter
+import RaftoralStorage
+
+/// This node's way into one group: admits proposals and reads, or refuses them with the reason.
+final class LocalGroup: Group, RoutedGroup {
+    let raft: RaftGroup
+    let node: NodeContext
+    private let peers: PeerTable
+    private let disk: DiskMonitor
+    private let time: ClusterTime
+    private let store: GroupStore?
+
+    init(
+        _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
+    ) {
+        self.raft = raft
+        self.node = node
+        self.peers = peers
+        self.disk = disk
+        self.time = time
+        self.store = store
+    }
+
+    var id: GroupID { raft.id }
+    var leader: NodeID { raft.leader }
+    var isLeader: Bool { raft.isLeader }
+    var leaderAddress: HostPort? { leader == .none || leader == node.id ? nil : peers.address(of: leader) }
+    var term: Term { raft.core.term }
+    var leadingSince: Nanoseconds { raft.leadingSince }
+    var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
+    var appliedIndex: LogIndex { raft.appliedIndex }
+    var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
+    var takesCommands: Bool { disk.fullDisk(of: raft) == nil }
+    var proposalCount: Int { raft.proposals.count }
+    var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
+    var isRemoved: Bool { peers.membership.isRemoved(node.id) }
+    var isRunning: Bool { node.phase == .running }
+
+    func isMember(_ member: NodeID) -> Bool { peers.isMember(member) }
+
+    func makeRequestID() -> String { node.makeRequestID() }
+
+    /// A member whose loop is blocked by a step writes nothing either, but gives signs of life and has a healthy disk.
+    func failureTime(of member: NodeID) -> Nanoseconds {
+        if member == node.id { return 0 }
+        let now = node.clock.now
+        let silence = now - max(peers.lastHeard[member] ?? 0, raft.leadingSince)
+        return disk.isHealthy(member) ? silence : max(silence, raft.standstill(of: member, now))
+    }
+
+    // MARK: - Proposals
+
+    func propose(
+        _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
+        completion answer: @escaping CallerAnswer.Completion
+    ) {
+        let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
+        if let error = obstacle(toProposing: payload.count, byteCountMax) { return completion(.failure(error)) }
+        node.proposalSequence += 1
+        let origin = ProposalID(node: node.id, incarnation: node.incarnation, sequence: node.proposalSequence)
+        raft.proposals.add(
+            origin.sequence, ProposalEnvelope.encode(payload: payload, origin: origin), proposal, expires: deadline,
+            completion: completion)
+        node.requestTurn()
+    }
+
+    private func obstacle(toProposing byteCount: Int, _ byteCountMax: Int) -> CommandError? {
+        if node.phase == .stopped { return .shuttingDown }
+        // Appended, it could never be replicated, and nothing behind it either.
+        if byteCount > byteCountMax { return .tooLarge(byteCount: byteCount, byteCountMax: byteCountMax) }
+        if let refusal = disk.fullDiskRefusal(of: raft) { return refusal }
+        guard raft.proposals.count < node.limits.node.pendingProposalCountMax,
+            raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax
+        else { return .overloaded("node \(node.id) has \(raft.proposals.count) commands waiting: try again later") }
+        guard raft.proposals.distance(to: node.proposalSequence + 1) < raft.machine.recognisedProposalCount else {
+            return .overloaded("node \(node.id) waits for the fate of an older command: try again later")
+        }
+        guard !raft.isAheadOfStore else {
+            return .overloaded("node \(node.id) waits for its disk to take what was applied: try again later")
+        }
+        return nil
+    }
+
+    // MARK: - Reads
+
+    func readBarrier(completion answer: @escaping CallerAnswer.Completion) {
+        let completion = timed(answer) { $0.readEnded(after: $1, succeeded: $2) }
+        guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
+        if raft.injectedBugs.contains(.readsWithoutBarrier) { return completion(.success(())) }
+        guard raft.reads.count < node.limits.node.pendingReadCountMax else {
+            let reason = "node \(node.id) has \(raft.reads.count) reads waiting: try again later"
+            return completion(.failure(.overloaded(reason)))
+        }
+        raft.reads.add(expires: deadline, completion: completion)
+        node.requestTurn()
+    }
+
+    func readStore<Output: Sendable>(
+        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, StorageError>) -> Void
+    ) {
+        guard let store else { return completion(.failure(.closed)) }
+        store.read(after: index, query, completion: completion)
+        node.requestTurn()
+    }
+
+    private var deadline: Nanoseconds { node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds) }
+
+    /// `completion`, after its time and outcome have been recorded.
+    private func timed(
+        _ completion: @escaping CallerAnswer.Completion,
+        record: @escaping (NodeMetrics, _ span: Nanoseconds, _ succeeded: Bool) -> Void
+    ) -> CallerAnswer.Completion {
+        { [node, start = node.clock.now] result in
+            let succeeded = if case .success = result { true } else { false }
+            record(node.metrics, node.clock.now - start, succeeded)
+            completion(result)
+        }
+    }
+}

@@ -1,0 +1,429 @@
+import RaftoralBase
+@_spi(Injected) import RaftoralRaft
+
+/// One Raft group on this node: the core, its log in memory, its machine, and who waits for them.
+///
+/// Does no I/O: the node collects what is to be sent and written from `takeTurn`, and tells when it is durable.
+final class RaftGroup {
+    let id: GroupID
+    let core: RawNode
+    let log: MemoryStorage
+    let machine: any StateMachine
+    private let node: NodeID
+    private let incarnation: Incarnation
+    let limits: Limits
+
+    var proposals = PendingProposals()
+    var reads = PendingReads()
+
+    /// Far above what any node sends.
+    private static let contextByteCountMax = 256
+
+    /// The newest time in the log, as far as this node has it; 0 when there is none.
+    private(set) var newestMilliseconds: Int64 = 0
+
+    /// For the simulator and its tests.
+    var observer: (any NodeObserver)? {
+        didSet {
+            // What was found on disk may be more than an earlier life had heard of.
+            guard let term = try? log.term(at: log.lastIndex), log.lastIndex > 0 else { return }
+            observer?.durable(node: node, group: id, index: log.lastIndex, term: term)
+        }
+    }
+    var injectedBugs: NodeInjectedBugs = []
+    var injectedClock: (any Clock)?
+
+    private(set) var configuration: ConfState
+    private(set) var appliedIndex: LogIndex
+    private(set) var appliedTerm: Term
+    /// Over index, term and data of all applied entries: equal on all nodes at the same applied index.
+    private(set) var appliedDigest: UInt64
+    /// Of what this turn applies.
+    private var turnEntryCount: UInt64 = 0
+    private var turnByteCount: UInt64 = 0
+    /// Of the newest batch for the state store, written or under way.
+    var storedIndex: LogIndex
+    /// Data of the entries applied since.
+    var unstoredByteCount: UInt64 = 0
+    /// The end of the log that this life began with.
+    let recoveredEnd: LogIndex
+    /// What the core has been told to take, until the log says that it restarts after it.
+    private(set) var incoming: IncomingState?
+    /// Makes the snapshot that a follower is sent; nil as long as there is none.
+    var onSnapshotWanted: (RaftGroup) -> Snapshot? = { _ in nil }
+    /// Whether a member that has everything up to an index needs no snapshot, though the log here begins later.
+    var servesMember: (RaftGroup, NodeID, LogIndex) -> Bool = { _, _, _ in false }
+    private(set) var leadingSince: Nanoseconds = 0
+    /// Of a leader: members whose logs end before the commit index, and since when each ends where it does.
+    private var standstills = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
+    private var knownLeader: NodeID = .none
+    private var knownTerm: Term = 0
+    private var queuedVote = HardState()
+    private var confChangeUnderWay: (term: Term, index: LogIndex)?
+    private var spareReady = Ready()
+    private var spareOutput = Output()
+
+    /// What the node is to do for this group.
+    struct Output {
+        var messages: [Message] = []
+        var writes: [Message] = []
+        var answers: [CallerAnswer] = []
+        var configurationChanged = false
+
+        /// Keeps the room of what is made anew in every turn.
+        mutating func removeAll() {
+            messages.removeAll(keepingCapacity: true)
+            writes.removeAll(keepingCapacity: true)
+            if !answers.isEmpty { answers = [] }
+            configurationChanged = false
+        }
+    }
+
+    init(
+        id: GroupID, node: NodeID, incarnation: Incarnation, recovered: GroupRecovery, machine: any StateMachine,
+        limits: Limits, random: SeededRandom, injectedCoreBugs: InjectedBugs = []
+    ) throws(NodeError) {
+        self.id = id
+        self.node = node
+        self.incarnation = incarnation
+        self.limits = limits
+        self.machine = machine
+        log = MemoryStorage()
+        configuration = recovered.head?.metadata.confState ?? ConfState()
+        appliedIndex = recovered.head?.metadata.index ?? 0
+        appliedTerm = recovered.head?.metadata.term ?? 0
+        storedIndex = appliedIndex
+        appliedDigest = recovered.head?.digest ?? 0
+        do {
+            if let head = recovered.head {
+                try log.applySnapshot(Snapshot(metadata: head.metadata, data: []))
+            }
+            log.append(recovered.entries)
+            recoveredEnd = log.lastIndex
+            log.setHardState(recovered.hardState)
+            queuedVote = recovered.hardState
+            var configuration = RaftConfiguration(
+                id: node, applied: appliedIndex, limits: limits.raft, random: random)
+            configuration.injectedBugs = injectedCoreBugs
+            core = try RawNode(configuration, storage: log)
+        } catch {
+            throw .cannotRestore(group: id, reason: "\(error)")
+        }
+        log.snapshotSource = { [unowned self] in onSnapshotWanted(self) }
+        log.servesFollower = { [unowned self] in servesMember(self, $0, $1) }
+        newestMilliseconds = machine.newestMilliseconds
+        recordTimes(of: recovered.entries)
+    }
+
+    var isLeader: Bool { core.role == .leader }
+    var leader: NodeID { core.leader }
+    var isVoter: Bool { configuration.isVoter(node) }
+    var members: [NodeID] {
+        let all = configuration.voters + configuration.votersOutgoing + configuration.learners
+        return Set(all + configuration.learnersNext).ordered()
+    }
+
+    // MARK: - In
+
+    /// Returns what ends without an answer of the group, with the reason.
+    func tick(now: Nanoseconds, unansweredReason: () -> String) -> [CallerAnswer] {
+        core.tick()
+        // A proposal that many later ones have overtaken is lost, and would soon hold up new ones.
+        let isPassed = proposals.distance(to: proposals.latestSequence) > machine.recognisedProposalCount / 2
+        let patience = Nanoseconds.milliseconds(limits.node.proposalRetryMilliseconds) / (isPassed ? 8 : 1)
+        proposals.proposeAgain(proposedBefore: now &- min(now, patience), countMax: 1024)
+        let expiredProposals = proposals.expire(now: now)
+        let expiredReads = reads.expire(now: now)
+        if expiredProposals.isEmpty, expiredReads.isEmpty { return [] }
+        let reason = unansweredReason()
+        return expiredProposals.map { CallerAnswer($0, .failure(.outcomeUnknown(reason))) }
+            + expiredReads.map { CallerAnswer($0, .failure(.notConfirmed(reason))) }
+    }
+
+    /// Hands waiting proposals to Raft, which appends them here or forwards them to the leader.
+    func propose(now: Nanoseconds, milliseconds: @autoclosure () -> Int64) {
+        while proposals.hasUnproposed, leader != .none {
+            let batch = proposals.nextBatch(byteCountMax: limits.raft.messageByteCountMax, now: now)
+            guard !batch.isEmpty else { return }
+            var data = batch.map(\.data)
+            if isLeader {
+                newestMilliseconds = milliseconds()
+                for index in data.indices {
+                    ProposalEnvelope.stamp(&data[index], timeMilliseconds: newestMilliseconds)
+                }
+            }
+            do {
+                try core.propose(data)
+            } catch {
+                // No leader after all, a transfer under way, or too much that is not committed: later.
+                proposals.release(batch)
+                return
+            }
+        }
+    }
+
+    func askForReads(now: Nanoseconds) {
+        guard leader != .none else { return }
+        let retryAfter = Nanoseconds.milliseconds(limits.node.readRetryMilliseconds)
+        guard let sequence = reads.nextQuestion(now: now, retryAfter: retryAfter) else { return }
+        var context = ByteWriter(capacity: 24)
+        context.append(fixed: node.rawValue)
+        context.append(fixed: incarnation.rawValue)
+        context.append(fixed: sequence)
+        core.readIndex(context: context.bytes)
+    }
+
+    /// A message from a peer. Anything in it may be wrong; the core refuses what it cannot use.
+    func step(_ message: Message, milliseconds: @autoclosure () -> Int64) {
+        // The context of a read stays on the leader until the read is confirmed.
+        guard message.context.count <= Self.contextByteCountMax else { return }
+        var message = message
+        if message.kind == .propose {
+            // A forwarded proposal is for the leader; its sender proposes again when it hears of another one.
+            guard isLeader, message.entries.allSatisfy(isProposable) else { return }
+            newestMilliseconds = milliseconds()
+            for index in message.entries.indices {
+                ProposalEnvelope.stamp(&message.entries[index].data, timeMilliseconds: newestMilliseconds)
+            }
+        }
+        if message.kind == .append { recordTimes(of: message.entries) }
+        // A refusal (unknown peer, no leader, …) leaves the state as it was, and the protocol repeats what matters.
+        try? core.stepFromPeer(message)
+    }
+
+    /// Times in a log never go back: the last one is the newest.
+    private func recordTimes(of entries: [Entry]) {
+        let last = entries.last { ProposalEnvelope.milliseconds(of: $0.data) != nil }
+        guard let last, let milliseconds = ProposalEnvelope.milliseconds(of: last.data) else { return }
+        newestMilliseconds = max(newestMilliseconds, milliseconds)
+    }
+
+    /// What nodes forward are commands, no larger than they take them. Changes of the configuration are the leader's own.
+    private func isProposable(_ entry: Entry) -> Bool {
+        entry.kind == .normal && entry.data.count <= ProposalEnvelope.byteCount + limits.largeMessageByteCountMax
+    }
+
+    /// One change at a time: the core would turn a second one into an empty entry.
+    func proposeConfChange(_ changes: [ConfChangeSingle]) throws(RaftError) {
+        try core.proposeConfChange(ConfChange(changes: changes))
+        confChangeUnderWay = (core.term, core.lastIndex)
+    }
+
+    var hasConfChangeUnderWay: Bool {
+        guard let (term, index) = confChangeUnderWay else { return false }
+        return core.term == term && appliedIndex < index
+    }
+
+    /// Up to where a member has told this leader that it has the committed entries. Of its own, after an election, the core
+    /// counts those that are still being written; what is applied is on the disk.
+    func acknowledgedIndex(of progress: RaftStatus.PeerProgress) -> LogIndex {
+        min(progress.match, progress.id == node ? appliedIndex : core.commitIndex)
+    }
+
+    func progress(of node: NodeID) -> RaftStatus.PeerProgress? { core.status.progress.first { $0.id == node } }
+
+    /// Called by the leader a few times a second.
+    func watchLogs(_ now: Nanoseconds) {
+        var found = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
+        for member in core.status.progress where member.id != node && member.match < core.commitIndex {
+            let known = standstills[member.id]
+            found[member.id] = (member.match, known?.match == member.match ? known?.since ?? now : now)
+        }
+        standstills = found
+    }
+
+    /// For how long a member has written nothing of what is committed, as the leader knows; 0 when it lacks nothing. Its
+    /// disk may be full or stall while the member itself answers.
+    func standstill(of member: NodeID, _ now: Nanoseconds) -> Nanoseconds {
+        standstills[member].map { now - min(now, $0.since) } ?? 0
+    }
+
+    // MARK: - Out
+
+    /// The Readies of one turn. With more to apply than a turn may, the core has more of them for the next one.
+    func takeTurn(now: Nanoseconds, _ carryOut: (Output) throws -> Void) rethrows {
+        turnEntryCount = 0
+        turnByteCount = 0
+        while core.hasReady, !hasAppliedItsShare {
+            // The spare values keep the capacity of their arrays.
+            var (ready, output) = (Ready(), Output())
+            swap(&ready, &spareReady)
+            swap(&output, &spareOutput)
+            collect(&ready, &output, now: now)
+            try carryOut(output)
+            ready.entries = []
+            ready.committedEntries = []
+            output.removeAll()
+            swap(&ready, &spareReady)
+            swap(&output, &spareOutput)
+        }
+    }
+
+    private var hasAppliedItsShare: Bool {
+        turnEntryCount >= limits.node.appliedEntryCountPerTurnMax
+            || turnByteCount >= limits.node.appliedByteCountPerTurnMax
+    }
+
+    /// One Ready of the core. The committed entries in it are applied at once: the machine is memory only.
+    private func collect(_ ready: inout Ready, _ output: inout Output, now: Nanoseconds) {
+        core.takeReady(into: &ready)
+        for state in ready.readStates { confirmRead(state) }
+        for index in ready.messages.indices {
+            // Moved out, not copied.
+            var message = Message(kind: .hup)
+            swap(&message, &ready.messages[index])
+            switch message.to {
+            case .localAppendThread: output.writes.append(consume message)
+            case .localApplyThread: apply(message, &output)
+            default: output.messages.append(consume message)
+            }
+        }
+        for completion in reads.takeReady(applied: appliedIndex) {
+            output.answers.append(CallerAnswer(completion, .success(())))
+        }
+        updateLeader(now: now)
+    }
+
+    /// Proposals may have been lost with the old leader, or with an old term of the same one.
+    private func updateLeader(now: Nanoseconds) {
+        guard core.leader != knownLeader || core.term != knownTerm else { return }
+        if core.leader == node, knownLeader != node || core.term != knownTerm {
+            leadingSince = now
+            standstills = FlatMap()
+        }
+        knownLeader = core.leader
+        knownTerm = core.term
+        if knownLeader != .none {
+            proposals.proposeAllAgain()
+            reads.askAgain()
+        }
+    }
+
+    private func confirmRead(_ state: ReadState) {
+        var reader = ByteReader(state.context)
+        guard let asker = try? reader.fixed64(), let life = try? reader.fixed64(), let sequence = try? reader.fixed64(),
+            asker == node.rawValue, life == incarnation.rawValue
+        else { return }
+        reads.confirm(sequence, index: state.index)
+    }
+
+    private func apply(_ message: Message, _ output: inout Output) {
+        turnEntryCount += UInt64(message.entries.count)
+        for entry in message.entries {
+            invariant(entry.index == appliedIndex + 1, "entries are applied in order, each once")
+            let before = configuration
+            apply(entry, &output)
+            appliedIndex = entry.index
+            appliedTerm = entry.term
+            unstoredByteCount += UInt64(entry.data.count)
+            turnByteCount += UInt64(entry.data.count)
+            appliedDigest = AppliedDigest.extend(appliedDigest, with: entry)
+            if let observer {
+                observer.applied(
+                    AppliedObservation(
+                        node: node, group: id, entry: entry, digest: appliedDigest,
+                        configuration: before, machine: machine))
+            }
+        }
+        do throws(RaftError) {
+            try core.stepApplied(message)
+        } catch {
+            invariantBroken("the core takes what it handed out to be applied: \(error)")
+        }
+    }
+
+    private func apply(_ entry: Entry, _ output: inout Output) {
+        switch entry.kind {
+        case .normal: applyNormal(entry, &output)
+        case .confChange, .confChangeV2:
+            let change = (try? ConfChange(decoding: entry.data)) ?? ConfChange(changes: [])
+            configuration = core.applyConfChange(change)
+            output.configurationChanged = true
+        }
+    }
+
+    private func applyNormal(_ entry: Entry, _ output: inout Output) {
+        // A new leader's first entry is empty.
+        guard !entry.data.isEmpty, let envelope = try? ProposalEnvelope(decoding: entry.data) else { return }
+        let time = injectedClock?.wallMilliseconds ?? envelope.timeMilliseconds
+        let applied = AppliedEntry(index: entry.index, timeMilliseconds: time, origin: envelope.origin)
+        let isOwn = envelope.origin.node == node && envelope.origin.incarnation == incarnation
+        machine.apply(envelope.payload, applied, proposal: isOwn ? proposals.proposal(envelope.origin.sequence) : nil)
+        guard isOwn, let completion = proposals.complete(envelope.origin.sequence) else { return }
+        output.answers.append(CallerAnswer(completion, .success(())))
+    }
+
+    // MARK: - Durability
+
+    /// A commit index alone is found again after a crash and needs no write of its own. Responses promise entries,
+    /// terms and votes, and never a commit index.
+    func changesOnlyCommit(_ message: Message) -> Bool {
+        var isSame = true
+        if let hardState = message.hardStateToWrite {
+            isSame = hardState.term == queuedVote.term && hardState.vote == queuedVote.vote
+            queuedVote = hardState
+        }
+        return isSame && message.entries.isEmpty && message.snapshot == nil
+    }
+
+    /// What the message asked to write is on disk: Raft may build on it, and the responses may leave.
+    /// Returns those that go to other nodes.
+    func written(_ message: Message) throws(NodeError) -> [Message] {
+        if let snapshot = message.snapshot { try install(snapshot) }
+        log.append(message.entries)
+        if let hardState = message.hardStateToWrite { log.setHardState(hardState) }
+        if let observer {
+            if let snapshot = message.snapshot?.metadata {
+                observer.durable(node: node, group: id, index: snapshot.index, term: snapshot.term)
+                observer.installed(node: node, group: id, index: snapshot.index, digest: appliedDigest)
+            }
+            if let last = message.entries.last {
+                observer.durable(node: node, group: id, index: last.index, term: last.term)
+            }
+        }
+        for response in message.responses where response.to == node { stepOwn(response) }
+        return message.responses.filter { $0.to != node }
+    }
+
+    private func stepOwn(_ response: Message) {
+        do throws(RaftError) {
+            try core.step(response)
+        } catch .unknownPeer {
+            // This node is no longer in its own configuration: its acknowledgement counts for nothing.
+        } catch {
+            invariantBroken("the core takes its own responses: \(error)")
+        }
+    }
+
+    /// Steps a snapshot whose state is here and durable. False when the core has no use for it.
+    func step(_ message: Message, with state: IncomingState) -> Bool {
+        incoming = state
+        try? core.stepFromPeer(message)
+        if core.isRestoring { return true }
+        incoming = nil
+        return false
+    }
+
+    private func install(_ snapshot: Snapshot) throws(NodeError) {
+        guard let state = incoming, state.metadata == snapshot.metadata else {
+            throw .cannotRestore(group: id, reason: "the state at index \(snapshot.metadata.index) is not here")
+        }
+        incoming = nil
+        do {
+            if !injectedBugs.contains(.skipsRestoringSnapshots) { machine.take(state.machine) }
+            try log.applySnapshot(Snapshot(metadata: snapshot.metadata, data: []))
+        } catch {
+            throw .cannotRestore(group: id, reason: "\(error)")
+        }
+        newestMilliseconds = max(newestMilliseconds, machine.newestMilliseconds)
+        appliedDigest = state.digest
+        configuration = snapshot.metadata.confState
+        appliedIndex = snapshot.metadata.index
+        appliedTerm = snapshot.metadata.term
+        // Its file becomes the state store.
+        storedIndex = appliedIndex
+        unstoredByteCount = 0
+        // The snapshot may hold what we proposed: the machine tells a repetition from the first time.
+        proposals.proposeAllAgain()
+    }
+}

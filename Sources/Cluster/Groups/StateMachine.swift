@@ -1,0 +1,87 @@
+import RaftoralBase
+import RaftoralRaft
+import RaftoralStorage
+
+/// Where and when an entry is applied.
+package struct AppliedEntry {
+    package var index: LogIndex
+    package var timeMilliseconds: Int64
+    package var origin: ProposalID
+}
+
+/// The deterministic part of a group: the same entries give the same state on every node. The cluster knows only their bytes.
+package protocol StateMachine: AnyObject {
+    /// - Parameter proposal: what this node gave to `Group.propose` with the payload. The machine leaves its result there.
+    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?)
+    /// The newest time that an entry came with, as far as the state records it.
+    var newestMilliseconds: Int64 { get }
+    /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
+    var recognisedProposalCount: UInt64 { get }
+    /// The next batch is not to wait for more changes.
+    var wantsStoring: Bool { get }
+    /// Adds what has changed since the last batch; everything, if the batch replaces the machine or the store has nothing yet.
+    func fill(_ batch: inout StateBatch)
+    /// Reads a store, on any thread, for `take`.
+    var preparation: @Sendable (StoredState) throws -> PreparedState { get }
+    func take(_ prepared: PreparedState)
+    /// Takes the state from the data of a `SnapshotFile`.
+    func restore(snapshotFile: [UInt8]) throws(MalformedBytes)
+    /// Takes the first state of a new cluster.
+    func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom)
+}
+
+/// The machines of all groups but that of the membership, and the tables in which they keep their state.
+package struct StateMachines {
+    let schema: StateSchema
+    let make: (GroupID) -> any StateMachine
+
+    package init(schema: StateSchema, make: @escaping (GroupID) -> any StateMachine) {
+        self.schema = schema
+        self.make = make
+    }
+}
+
+/// The state of a machine, on its way from the thread that made it to the loop that takes it. Sendable, because only one has it at
+/// a time.
+package struct PreparedState: @unchecked Sendable {
+    package let content: Any
+
+    package init(_ content: Any) { self.content = content }
+}
+
+extension StateMachine {
+    /// Applies an entry that nobody waits for. Entries that Raft appends have no envelope, and change nothing.
+    package func replay(_ data: [UInt8], at index: LogIndex) {
+        guard let envelope = try? ProposalEnvelope(decoding: data) else { return }
+        let entry = AppliedEntry(index: index, timeMilliseconds: envelope.timeMilliseconds, origin: envelope.origin)
+        apply(envelope.payload, entry, proposal: nil)
+    }
+
+    /// The whole state, for a state store that begins with it.
+    package func firstBatch(_ head: StateHead) -> StateBatch {
+        var batch = StateBatch(head: head)
+        batch.replacesMachine = true
+        fill(&batch)
+        return batch
+    }
+
+    func restore(_ stored: StoredState, of group: GroupID) throws(NodeError) {
+        do { take(try preparation(stored)) } catch {
+            throw (error as? StorageError).map(NodeError.storage) ?? .cannotRestore(group: group, reason: "\(error)")
+        }
+    }
+
+    /// Returns the log position of the snapshot. docs/internals/disk-format.md, "Data of a snapshot", has the format.
+    func restore(_ snapshot: Snapshot, of group: GroupID) throws(NodeError) -> StateHead {
+        do throws(MalformedBytes) {
+            var reader = ByteReader(snapshot.data)
+            guard try reader.byte() == 1 else { throw MalformedBytes(offset: 0, expected: "group snapshot version 1") }
+            let (digest, state) = (try reader.fixed64(), try reader.string())
+            try reader.end()
+            try restore(snapshotFile: state)
+            return StateHead(metadata: snapshot.metadata, digest: digest)
+        } catch {
+            throw .cannotRestore(group: group, reason: "the snapshot: expected \(error.expected)")
+        }
+    }
+}

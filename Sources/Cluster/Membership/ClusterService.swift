@@ -1,0 +1,202 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTransport
+
+/// `raftoral.ClusterService`: joining, and what operators ask.
+struct ClusterService {
+    let node: NodeContext
+    let groups: [RaftGroup]
+    let membershipGroup: LocalGroup
+    let peers: PeerTable
+    let disk: DiskMonitor
+    let reconciler: MembershipReconciler
+
+    private static let textByteCountMax = 512
+
+    func register(on router: Router) {
+        router.serve { (call, _: DiscoveryRequest) in call.respond(discoveryResponse) }
+        router.serve { (call, _: ClusterStatusRequest) in call.respond(status) }
+        router.serve(join)
+        router.serve(remove(_:_:))
+        router.serve(transferLeader)
+    }
+
+    func join(_ call: any ServiceCall, _ request: JoinRequest) {
+        guard let address = HostPort(request.address), address.port != 0 else {
+            return call.fail(.invalidArgument, "address '\(request.address.prefix(256))' is not HOST:PORT")
+        }
+        // Both stay in the directory permanently.
+        guard request.address.utf8.count <= Self.textByteCountMax, request.requestID.utf8.count <= Self.textByteCountMax
+        else {
+            return call.fail(.invalidArgument, "address or request_id has more than \(Self.textByteCountMax) bytes")
+        }
+        // The entry may be proposed twice, after a change of the leader: without an id it would add two members.
+        let requestID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
+        let add = MembershipCommand.Add(
+            address: address.description, nodeID: request.nodeID, requestID: requestID,
+            aboveNodeID: request.highestKnownNodeID, protocolLevel: request.protocolLevel)
+        change(.add(add), call) { result in
+            guard case .added(let id) = result else { return nil }
+            return JoinResponse(
+                nodeID: id, clusterID: node.clusterID, members: clusterMembers,
+                groupIDs: peers.membership.state.groupIDs
+            ).encoded()
+        }
+    }
+
+    /// Only the leader of group 0 hears of all the others, and can tell who lives.
+    func remove(_ call: any ServiceCall, _ request: RemoveRequest) {
+        let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        remove(call, request, until: node.clock.now + timeout)
+    }
+
+    private func remove(_ call: any ServiceCall, _ request: RemoveRequest, until deadline: Nanoseconds) {
+        if membershipGroup.isLeader { return removeAsLeader(call, request) }
+        guard !request.isForwarded else {
+            return call.fail(.unavailable, "node \(node.id) does not lead group 0 any more")
+        }
+        guard let leader = peers.address(of: membershipGroup.leader) else {
+            return retry(call, request, until: deadline, "group 0 has no leader")
+        }
+        let client = NodeClient(
+            environment: node.environment, limits: node.limits.wire, target: leader,
+            random: SeededRandom(seed: node.random.next()))
+        var forwarded = request
+        forwarded.isForwarded = true
+        let left = max(1, deadline &- min(deadline, node.clock.now))
+        client.call(ClusterServicePath.remove, forwarded, RemoveResponse.self, timeout: left) { result in
+            client.close()
+            switch result {
+            case .success(let response): call.respond(response)
+            case .failure(let status) where status.code == .unavailable:
+                retry(call, request, until: deadline, status.message)
+            case .failure(let status): call.fail(status)
+            }
+        }
+    }
+
+    private static let retryPause = Nanoseconds.milliseconds(100)
+
+    private func retry(_ call: any ServiceCall, _ request: RemoveRequest, until deadline: Nanoseconds, _ reason: String)
+    {
+        guard node.phase == .running, node.clock.now + Self.retryPause < deadline else {
+            return call.fail(.unavailable, reason)
+        }
+        _ = node.clock.schedule(after: Self.retryPause) { remove(call, request, until: deadline) }
+    }
+
+    private func removeAsLeader(_ call: any ServiceCall, _ request: RemoveRequest) {
+        if request.isOnlyIfSilent, peers.membership.member(request.nodeID) != nil, !isSilent(request.nodeID) {
+            // It may have ended a moment ago: the caller tries again.
+            return call.fail(.unavailable, "node \(request.nodeID) still runs")
+        }
+        if !request.isForced, peers.membership.member(request.nodeID) != nil,
+            let (group, forecast) = reconciler.groupThatWouldStop(without: request.nodeID)
+        {
+            return call.fail(
+                .failedPrecondition,
+                "without node \(request.nodeID) group \(group) would have \(forecast.living) living voters of "
+                    + "\(forecast.staying), too few to go on: bring the others back or remove those that are dead first"
+            )
+        }
+        change(.remove(MembershipCommand.Remove(nodeID: request.nodeID)), call) { result in
+            result == .done ? RemoveResponse().encoded() : nil
+        }
+    }
+
+    private func isSilent(_ member: NodeID) -> Bool {
+        let now = node.clock.now
+        // A new leader has to hear of everybody first.
+        let isSettled = now >= membershipGroup.leadingSince + .milliseconds(node.limits.node.ownerFailureMilliseconds)
+        return isSettled && !peers.isAlive(member, now)
+    }
+
+    private func change(
+        _ command: MembershipCommand, _ call: any ServiceCall, response: @escaping (MembershipResult) -> [UInt8]?
+    ) {
+        membershipGroup.propose(command) { outcome in
+            switch outcome {
+            case .success(let result):
+                if let bytes = response(result) { call.respond(bytes) } else { call.fail(result.status) }
+            case .failure(let failure): call.fail(failure)
+            }
+        }
+    }
+
+    func transferLeader(_ call: any ServiceCall, _ request: TransferLeaderRequest) {
+        guard let group = groups[request.groupID] else {
+            return call.fail(.notFound, "there is no group \(request.groupID)")
+        }
+        guard group.configuration.voters.contains(request.nodeID) else {
+            return call.fail(.failedPrecondition, "node \(request.nodeID) is not a voter of group \(request.groupID)")
+        }
+        group.core.transferLeadership(to: request.nodeID)
+        node.requestTurn()
+        call.respond(TransferLeaderResponse())
+    }
+}
+
+extension MembershipResult {
+    /// For results that are not the answer that was asked for.
+    fileprivate var status: GRPCStatus {
+        switch self {
+        case .idInUse(let id):
+            GRPCStatus(code: .alreadyExists, message: "node id \(id) is, or was, a member; ids are never used twice")
+        case .unknownNode(let id): GRPCStatus(code: .notFound, message: "there is no node \(id) in the cluster")
+        case .lastNode: GRPCStatus(code: .failedPrecondition, message: "the last node cannot be removed")
+        case .idsExhausted:
+            GRPCStatus(code: .invalidArgument, message: "node ids go up to \(MembershipMachine.highestAssignableID)")
+        case .protocolTooOld(let needed):
+            GRPCStatus(
+                code: .failedPrecondition,
+                message: "the joiner's program is too old: the cluster is at protocol level \(needed)")
+        case .added, .done: GRPCStatus(code: .internalError, message: "unexpected result \(self)")
+        }
+    }
+}
+
+extension ClusterService {
+    private var discoveryResponse: DiscoveryResponse {
+        let leader = membershipGroup.leader
+        return DiscoveryResponse(
+            nodeID: node.id, role: membershipGroup.raft.role,
+            highestKnownNodeID: max(peers.membership.state.highestNodeID, node.id), address: node.address.description,
+            clusterID: node.clusterID, leaderNodeID: leader, leaderAddress: peers.address(of: leader)?.description ?? ""
+        )
+    }
+
+    var status: ClusterStatusResponse {
+        ClusterStatusResponse(
+            nodeID: node.id, clusterID: node.clusterID, address: node.address.description, version: Version.text,
+            members: clusterMembers, groups: groups.map { status(of: $0) },
+            protocolLevel: peers.membership.state.protocolLevel)
+    }
+
+    private var clusterMembers: [ClusterMember] {
+        let now = node.clock.now
+        return peers.membership.state.members.map {
+            ClusterMember(
+                nodeID: $0.nodeID, address: $0.address, protocolLevel: $0.protocolLevel,
+                diskProblem: disk.problem(of: $0.nodeID, now) ?? "")
+        }
+    }
+
+    private func status(of group: RaftGroup) -> GroupStatus {
+        let now = node.clock.now
+        let progress = Dictionary(uniqueKeysWithValues: group.core.status.progress.map { ($0.id, $0) })
+        let replicas = group.members.map { member in
+            let silence = peers.lastHeard[member].map { Int64((now &- $0) / 1_000_000) } ?? -1
+            return GroupReplica(
+                nodeID: member, isVoter: group.configuration.voters.contains(member),
+                matchIndex: progress[member]?.match ?? 0,
+                isRecentlyActive: member == node.id || progress[member]?.recentActive ?? false,
+                lastContactMilliseconds: member == node.id ? 0 : silence)
+        }
+        return GroupStatus(
+            groupID: group.id, role: group.role, term: group.core.term, leaderNodeID: group.leader,
+            commitIndex: group.core.commitIndex, appliedIndex: group.appliedIndex, firstIndex: group.log.firstIndex,
+            lastIndex: group.core.lastIndex, appliedDigest: String(group.appliedDigest, radix: 16), replicas: replicas)
+    }
+}

@@ -1,0 +1,80 @@
+import Logging
+import RaftoralBase
+
+/// Logs changes of leaders, and members that stop answering. Each change is logged once.
+final class ClusterWatch {
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    private let peers: PeerTable
+    /// The last known leader of each group.
+    private var leaders = FlatMap<GroupID, NodeID>()
+    private var leaderlessSince = FlatMap<GroupID, Nanoseconds>()
+    /// Groups that were reported to have no leader.
+    private var leaderless: Set<GroupID> = []
+    /// Members that were reported not to answer.
+    private var silent: Set<NodeID> = []
+
+    init(node: NodeContext, groups: [RaftGroup], peers: PeerTable) {
+        self.node = node
+        self.groups = groups
+        self.peers = peers
+    }
+
+    /// Called a few times a second: compares what is with what was reported last.
+    func watch(_ now: Nanoseconds) {
+        guard node.phase == .running else { return }
+        for group in groups { watchLeader(of: group, now) }
+        // Only leaders hear of everybody, and a new one has heard of nobody yet.
+        let patience = Nanoseconds.milliseconds(node.limits.node.ownerFailureMilliseconds)
+        if groups.contains(where: { $0.isLeader && now >= $0.leadingSince + patience }) { watchPeers(now) }
+    }
+
+    private func watchLeader(of group: RaftGroup, _ now: Nanoseconds) {
+        let leader = group.leader
+        guard leader != .none else { return watchElection(of: group, now) }
+        leaderlessSince[group.id] = nil
+        let former = leaders[group.id]
+        leaders[group.id] = leader
+        let details = described(leader).merging(["group": "\(group.id)", "term": "\(group.core.term)"]) { $1 }
+        if leaderless.remove(group.id) != nil { node.log(.warning, "a group has a leader again", details) }
+        // The first one is no news.
+        guard let former, former != leader else { return }
+        node.log(.warning, "a group has another leader", details.merging(["former": "\(former)"]) { $1 })
+    }
+
+    private func watchElection(of group: RaftGroup, _ now: Nanoseconds) {
+        let since = leaderlessSince[group.id] ?? now
+        leaderlessSince[group.id] = since
+        // An election takes less.
+        guard now >= since + 2 * longestElection, leaderless.insert(group.id).inserted else { return }
+        let absent = group.configuration.voters.filter { !peers.isAlive($0, now) }
+        let names = absent.map { "\($0) at \(peers.address(of: $0)?.description ?? "an unknown address")" }
+        node.log(
+            .warning, "a group has no leader: commands wait until a majority of its voters answers",
+            ["group": "\(group.id)", "silent": "\(names.joined(separator: ", "))"])
+    }
+
+    private var longestElection: Nanoseconds {
+        2 * UInt64(node.limits.raft.electionTicks) * .milliseconds(node.limits.raft.tickMilliseconds)
+    }
+
+    private func watchPeers(_ now: Nanoseconds) {
+        // A member without a protocol level has never come.
+        for member in peers.membership.state.members where member.nodeID != node.id && member.protocolLevel > 0 {
+            let peer = member.nodeID
+            if peers.isAlive(peer, now) {
+                if silent.remove(peer) != nil { node.log(.warning, "a node answers again", described(peer)) }
+            } else if silent.insert(peer).inserted {
+                node.log(.warning, "a node does not answer", described(peer))
+            }
+        }
+        if !silent.isEmpty { silent = silent.filter { peers.membership.isMember($0) } }
+    }
+
+    private func described(_ peer: NodeID) -> Logger.Metadata {
+        [
+            "node": "\(peer)",
+            "address": "\((peer == node.id ? node.address : peers.address(of: peer))?.description ?? "unknown")",
+        ]
+    }
+}

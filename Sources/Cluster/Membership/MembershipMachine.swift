@@ -1,0 +1,163 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralStorage
+
+/// What group 0 answered.
+enum MembershipResult: Equatable, Sendable {
+    case added(NodeID)
+    case done
+    case idInUse(NodeID)
+    case unknownNode(NodeID)
+    case lastNode
+    case idsExhausted
+    case protocolTooOld(needed: UInt32)
+}
+
+/// Group 0: who is in the cluster, under which address, and which ids are spent.
+///
+/// Ids are assigned here, in log order, so that two nodes that join at the same moment get different ones, and an id
+/// is never used twice, not even after its node was removed.
+final class MembershipMachine: StateMachine {
+    static let highestAssignableID = NodeID(1 << 48)
+    static let heardIDDistanceMax: UInt64 = 1024
+
+    private(set) var state: MembershipState {
+        didSet { addresses = FlatMap() }
+    }
+    /// Addresses of members as they were asked for, read from their texts: every message to a peer asks.
+    private var addresses = FlatMap<NodeID, HostPort>()
+    var injectedBugs: NodeInjectedBugs = []
+
+    init(_ state: MembershipState = MembershipState()) { self.state = state }
+
+    init(clusterID: String, firstNode: NodeID, address: String, groups: [GroupID]) {
+        state = MembershipState(
+            clusterID: clusterID, highestNodeID: firstNode,
+            members: [MembershipRecord(nodeID: firstNode, address: address)], groupIDs: groups, protocolLevel: 1)
+    }
+
+    /// Gets the result of this node's command.
+    final class Proposal { var result: MembershipResult? }
+
+    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {
+        guard let command = try? MembershipCommand(decoding: Array(payload)) else { return }
+        let result = apply(command)
+        (proposal as? Proposal)?.result = result
+    }
+
+    func apply(_ command: MembershipCommand) -> MembershipResult {
+        switch command {
+        case .add(let add): return self.add(add)
+        case .remove(let remove): return self.remove(remove.nodeID)
+        case .setAddress(let change):
+            guard let index = state.members.firstIndex(where: { $0.nodeID == change.nodeID }) else {
+                return .unknownNode(change.nodeID)
+            }
+            state.members[index].address = change.address
+            if change.protocolLevel > 0 { state.members[index].protocolLevel = change.protocolLevel }
+            raiseProtocolLevel()
+            return .done
+        }
+    }
+
+    private func add(_ add: MembershipCommand.Add) -> MembershipResult {
+        // The same request again, for example because its answer was lost: the same id.
+        if !add.requestID.isEmpty, let index = state.members.firstIndex(where: { $0.requestID == add.requestID }) {
+            // The joiner may have moved meanwhile. Once it is there, it announces its address itself.
+            if state.members[index].protocolLevel == 0 { state.members[index].address = add.address }
+            return .added(state.members[index].nodeID)
+        }
+        guard max(1, add.protocolLevel) >= state.protocolLevel else {
+            return .protocolTooOld(needed: state.protocolLevel)
+        }
+        var id = add.nodeID == .none ? nextID(above: add.aboveNodeID) : add.nodeID
+        if injectedBugs.contains(.reusesNodeIDs), let free = state.removedNodeIDs.popLast() { id = free }
+        guard id <= Self.highestAssignableID else { return .idsExhausted }
+        guard member(id) == nil, !state.removedNodeIDs.contains(id) else { return .idInUse(id) }
+        state.highestNodeID = max(state.highestNodeID, id)
+        state.members.append(MembershipRecord(nodeID: id, address: add.address, requestID: add.requestID))
+        state.members = state.members.ordered { $0.nodeID < $1.nodeID }
+        return .added(id)
+    }
+
+    /// What a joiner heard elsewhere counts only when it is near to what the log says: one lying answer must not
+    /// spend the whole range of ids.
+    private func nextID(above heard: NodeID) -> NodeID {
+        let highest = state.highestNodeID
+        let floor = heard.rawValue <= highest.rawValue + Self.heardIDDistanceMax ? max(highest, heard) : highest
+        return NodeID(floor.rawValue + 1)
+    }
+
+    private func remove(_ node: NodeID) -> MembershipResult {
+        guard let index = state.members.firstIndex(where: { $0.nodeID == node }) else {
+            // Asked again, because the answer was lost.
+            return isRemoved(node) ? .done : .unknownNode(node)
+        }
+        guard state.members.count > 1 else { return .lastNode }
+        state.members.remove(at: index)
+        state.removedNodeIDs.append(node)
+        state.removedNodeIDs = state.removedNodeIDs.ordered()
+        raiseProtocolLevel()
+        return .done
+    }
+
+    /// To what every member that has been there knows. It never falls: what was written at a level stays in the logs.
+    private func raiseProtocolLevel() {
+        let known = state.members.map(\.protocolLevel).filter { $0 > 0 }.min() ?? 0
+        state.protocolLevel = max(state.protocolLevel, known)
+    }
+
+    func isMember(_ node: NodeID) -> Bool { state.members.contains { $0.nodeID == node } }
+
+    func member(_ node: NodeID) -> MembershipRecord? { state.members.first { $0.nodeID == node } }
+
+    func address(of node: NodeID) -> HostPort? {
+        if let known = addresses[node] { return known }
+        let address = member(node).flatMap { HostPort($0.address) }
+        addresses[node] = address
+        return address
+    }
+
+    func isRemoved(_ node: NodeID) -> Bool { state.removedNodeIDs.contains(node) }
+
+    // MARK: - Storing
+
+    var newestMilliseconds: Int64 { 0 }
+    /// A command that is applied twice changes nothing the second time.
+    var recognisedProposalCount: UInt64 { .max }
+    var wantsStoring: Bool { false }
+
+    func fill(_ batch: inout StateBatch) { batch.blob = state.encoded() }
+
+    var preparation: @Sendable (StoredState) throws -> PreparedState {
+        { stored in
+            guard let blob = stored.blob else { throw ImpossibleContent("no membership") }
+            return PreparedState(try MembershipState(decoding: blob))
+        }
+    }
+
+    func take(_ prepared: PreparedState) {
+        guard let state = prepared.content as? MembershipState else {
+            invariantBroken("it was prepared for this group")
+        }
+        self.state = state
+    }
+
+    func restore(snapshotFile: [UInt8]) throws(MalformedBytes) {
+        do { state = try MembershipState(decoding: snapshotFile) } catch {
+            throw MalformedBytes(offset: 0, expected: "a membership (\(error.description))")
+        }
+    }
+
+    func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom) { state.protocolLevel = level }
+}
+
+extension LocalGroup {
+    /// For group 0.
+    func propose(_ command: MembershipCommand, completion: @escaping (Result<MembershipResult, CommandError>) -> Void) {
+        let proposal = MembershipMachine.Proposal()
+        propose(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
+            completion(outcome.flatMap { proposal.result.map { .success($0) } ?? .failure(.unreadable) })
+        }
+    }
+}

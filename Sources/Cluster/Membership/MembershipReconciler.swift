@@ -1,0 +1,200 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralRaft
+
+/// The membership (group 0) says who is in the cluster. The leader of each group brings the group's configuration there, one change
+/// at a time. It compares states and does not follow events, so a lost change is made again on the next pass.
+final class MembershipReconciler {
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    /// Group 0.
+    private let group: LocalGroup
+    private let peers: PeerTable
+    private var leaderlessSince: Nanoseconds?
+    private var askedWhetherRemovedAt: Nanoseconds = 0
+    /// A member has reported that the membership is without this node, so this node hands its leadership over.
+    var isRemovalReported = false
+    /// In addition, other nodes lead all groups.
+    private var isRemovalConfirmed = false
+    /// Since when no group needs this removed node.
+    private var unneededSince: Nanoseconds?
+    /// Members that have never connected, and since when this leader waits for them.
+    private var unseenSince: [NodeID: Nanoseconds] = [:]
+
+    init(node: NodeContext, groups: [RaftGroup], membershipGroup: LocalGroup, peers: PeerTable) {
+        self.node = node
+        self.groups = groups
+        group = membershipGroup
+        self.peers = peers
+    }
+
+    private var membership: MembershipMachine { peers.membership }
+
+    var isRemoved: Bool { isRemovalReported || membership.isRemoved(node.id) }
+
+    /// May stop the node.
+    func reconcile(now: Nanoseconds) {
+        if isRemovalConfirmed || membership.isRemoved(node.id) && isReleased(now) {
+            return node.stop(because: .removed(node.id))
+        }
+        let (known, needed) = (node.configuration.protocolLevel, membership.state.protocolLevel)
+        guard needed <= known else { return node.stop(because: .protocolTooOld(known: known, needed: needed)) }
+        announceOneself()
+        dropUnseenMembers(now: now)
+        askWhetherRemoved(now)
+        for group in groups where group.isLeader { reconcileConfiguration(of: group, now: now) }
+    }
+
+    private func reconcileConfiguration(of group: RaftGroup, now: Nanoseconds) {
+        guard !group.hasConfChangeUnderWay, !isSettled(group) else { return }
+        let changes: [ConfChangeSingle]
+        switch plan(for: group, now: now).next {
+        case .none: return
+        case .handOver(let successor):
+            group.core.transferLeadership(to: successor)
+            return node.requestTurn()
+        case .change(let wanted): changes = wanted
+        }
+        do {
+            try group.proposeConfChange(changes)
+            group.observePromotions(changes)
+            let text = changes.map { "\($0.kind) \($0.node)" }.joined(separator: ", ")
+            node.log(.info, "changing configuration", ["group": "\(group.id)", "change": "\(text)"])
+            node.requestTurn()
+        } catch {
+            // A transfer under way or too much that is not committed: the next look tries again.
+            node.log(.debug, "configuration change put off", ["group": "\(group.id)", "reason": "\(error)"])
+        }
+    }
+
+    private func isSettled(_ group: RaftGroup) -> Bool {
+        MembershipPlan.isSettled(
+            group.configuration, leader: node.id, wanted: membership.state.members.map(\.nodeID),
+            removed: removedNodeIDs)
+    }
+
+    /// With this node itself when a member said so: its own copy of the membership may never hear of it.
+    private var removedNodeIDs: [NodeID] { membership.state.removedNodeIDs + (isRemovalReported ? [node.id] : []) }
+
+    func plan(for group: RaftGroup, now: Nanoseconds) -> MembershipPlan {
+        let members = group.members
+        let patience = Nanoseconds.milliseconds(node.limits.node.silentVoterMilliseconds)
+        return MembershipPlan(
+            leader: node.id, wanted: Set(membership.state.members.map(\.nodeID)),
+            removed: Set(removedNodeIDs), configuration: group.configuration,
+            fresh: Set(members.filter { peers.isFresh($0, now) }),
+            caughtUp: Set(members.filter { group.isCaughtUp($0, limits: node.limits.node) && peers.isAlive($0, now) }),
+            // A new leader has heard of nobody yet.
+            longSilent: now < group.leadingSince + patience
+                ? [] : Set(members.filter { now >= (peers.lastHeard[$0] ?? 0) + patience && $0 != node.id }),
+            voterCountMax: node.limits.node.voterCountMax)
+    }
+
+    /// The first group in which too few living voters would stay, as this node, which has to lead group 0, sees it.
+    func groupThatWouldStop(without member: NodeID) -> (group: GroupID, forecast: RemovalForecast)? {
+        let now = node.clock.now
+        let removed = Set(membership.state.removedNodeIDs)
+        for group in groups {
+            let forecast = RemovalForecast(group.configuration, removing: member, removed: removed) {
+                peers.isFresh($0, now)
+            }
+            if !forecast.keepsQuorum { return (group.id, forecast) }
+        }
+        return nil
+    }
+
+    /// A joiner whose answer was lost, and that never asked again, has left a member that nobody is.
+    private func dropUnseenMembers(now: Nanoseconds) {
+        guard group.isLeader else {
+            unseenSince = [:]
+            return
+        }
+        let unseen = membership.state.members.filter { member in
+            member.protocolLevel == 0 && member.nodeID != node.id && !peers.isAlive(member.nodeID, now)
+                && !groups.contains { $0.configuration.isVoter(member.nodeID) }
+        }
+        unseenSince = unseenSince.filter { known in unseen.contains { $0.nodeID == known.key } }
+        for member in unseen {
+            let since = unseenSince[member.nodeID] ?? now
+            unseenSince[member.nodeID] = since
+            guard now >= since + .milliseconds(node.limits.node.unseenMemberMilliseconds), group.proposalCount == 0,
+                group.takesCommands
+            else { continue }
+            node.log(.warning, "dropping a member that never came", ["node": "\(member.nodeID)"])
+            let removal = MembershipCommand.Remove(nodeID: member.nodeID)
+            group.propose(.remove(removal)) { _ in }
+        }
+    }
+
+    /// The groups continue counting a removed node until their configurations are without it: in a cluster of two nothing
+    /// could ever be committed again if it stopped before. Then it stays for a moment, to tell what was committed last.
+    /// It may never hear that it is out; so it does not wait for that indefinitely once no leader speaks to it.
+    private func isReleased(_ now: Nanoseconds) -> Bool {
+        let isMember = groups.contains { $0.members.contains(node.id) }
+        if groups.contains(where: { $0.isLeader || $0.leader != .none && $0.members.contains(node.id) }) {
+            unneededSince = nil
+            return false
+        }
+        let since = unneededSince ?? now
+        unneededSince = since
+        let electionTimeout =
+            Nanoseconds.milliseconds(node.limits.raft.tickMilliseconds) * UInt64(node.limits.raft.electionTicks)
+        return now >= since + (isMember ? 20 : 2) * electionTimeout
+    }
+
+    /// A node that was removed while it was away is not spoken to any more. After a while without a leader it asks the
+    /// members that it knows, one after the other.
+    private func askWhetherRemoved(_ now: Nanoseconds) {
+        guard node.phase == .running, group.leader == .none, membership.member(node.id) != nil
+        else {
+            leaderlessSince = nil
+            return
+        }
+        let since = leaderlessSince ?? now
+        leaderlessSince = since
+        let pause = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        guard now >= since + pause, now >= askedWhetherRemovedAt + pause else { return }
+        askedWhetherRemovedAt = now
+        let others = membership.state.members.filter { $0.nodeID != node.id }.compactMap { HostPort($0.address) }
+        guard let target = others.randomElement(using: &node.random) else { return }
+        let client = NodeClient(
+            environment: node.environment, limits: node.limits.wire, target: target,
+            random: SeededRandom(seed: node.random.next()))
+        client.call(
+            ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self,
+            timeout: Discovery.attemptTimeout
+        ) { [weak self] result in
+            client.close()
+            guard let self, node.phase == .running, let answer = try? result.get(), isWithoutUs(answer) else { return }
+            // Not here, inside a callback of the connection.
+            isRemovalReported = true
+            // With leaders that are none of ours nobody needs our votes.
+            isRemovalConfirmed = answer.groups.allSatisfy { $0.leaderNodeID != .none && $0.leaderNodeID != node.id }
+        }
+    }
+
+    /// Whether a state of the membership that follows the one that has this node has it no more.
+    private func isWithoutUs(_ answer: ClusterStatusResponse) -> Bool {
+        guard answer.clusterID == node.clusterID, group.leader == .none,
+            membership.member(node.id) != nil, let theirs = answer.groups.first(where: { $0.groupID == .membership })
+        else { return false }
+        return theirs.appliedIndex >= group.appliedIndex && !answer.members.contains { $0.nodeID == node.id }
+    }
+
+    /// A node announces its address and what it knows, once it is there and whenever that has changed.
+    private func announceOneself() {
+        guard let member = membership.member(node.id) else { return }
+        let address = node.address.description
+        let level = node.configuration.protocolLevel
+        guard member.address != address || member.protocolLevel != level else { return }
+        guard group.leader != .none else {
+            // Nobody speaks to an address that is no longer ours. A stream that we open tells the new one.
+            if member.address != address { group.members.forEach(peers.greet) }
+            return
+        }
+        guard group.proposalCount == 0 else { return }
+        let change = MembershipCommand.SetAddress(nodeID: node.id, address: address, protocolLevel: level)
+        group.propose(.setAddress(change)) { _ in }
+    }
+}

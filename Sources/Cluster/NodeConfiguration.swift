@@ -1,0 +1,94 @@
+import RaftoralAccess
+import RaftoralBase
+import RaftoralClusterClient
+@_spi(Injected) import RaftoralRaft
+import RaftoralTelemetry
+
+/// How a node starts.
+public struct NodeConfiguration: Sendable {
+    /// Where to listen. Port 0 takes a free one.
+    public var address: HostPort
+    /// Where the other nodes reach this one. Nil: `address`, with the host name in place of a wildcard.
+    public var advertisedAddress: HostPort?
+    /// Nil: assigned by the cluster, or 1 for the first node.
+    public var nodeID: NodeID?
+    /// Start a new cluster when the data directory holds none.
+    public var bootstrap: Bool
+    /// The nodes to ask when joining.
+    public var peers: [HostPort]
+    /// A directory of this node alone.
+    public var dataDirectory: String
+    public var discoveryTimeoutSeconds: UInt64
+    /// When the data is damaged: drop it, and fetch it again from the cluster of `peers` as a new member. Data that is
+    /// neither damaged nor a copy that the members refuse is never dropped.
+    public var repairsFromPeers = false
+    /// The name by which other machines know this one, for a wildcard bind.
+    public var hostName: String
+    public var limits: Limits
+    /// Who may call what. Nil: everybody everything.
+    public var access: AccessControl?
+    /// Metrics that the program counts by itself; they appear beside those of the node.
+    public var metrics = MetricsRegistry()
+    /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.
+    package var development: DevelopmentSettings?
+    /// For tests: what the node says it knows, in the place of `Version.protocolLevel`.
+    @_spi(Simulation) public var protocolLevel = Version.protocolLevel
+    @_spi(Simulation) public var observer: (any NodeObserver)?
+    @_spi(Injected) public var injectedBugs: NodeInjectedBugs = []
+    @_spi(Injected) public var injectedCoreBugs: InjectedBugs = []
+
+    public init(
+        address: HostPort, dataDirectory: String, bootstrap: Bool = false, peers: [HostPort] = [],
+        nodeID: NodeID? = nil, advertisedAddress: HostPort? = nil, discoveryTimeoutSeconds: UInt64 = 30,
+        hostName: String = "localhost", limits: Limits = Limits()
+    ) {
+        self.address = address
+        self.advertisedAddress = advertisedAddress
+        self.nodeID = nodeID
+        self.bootstrap = bootstrap
+        self.peers = peers
+        self.dataDirectory = dataDirectory
+        self.discoveryTimeoutSeconds = discoveryTimeoutSeconds
+        self.hostName = hostName
+        self.limits = limits
+    }
+
+    /// Where the other nodes reach this one, once it listens on `bound`.
+    func advertised(bound: HostPort) -> HostPort {
+        if let advertisedAddress { return advertisedAddress }
+        let isWildcard = ["0.0.0.0", "::", "*"].contains(address.host)
+        return HostPort(host: isWildcard ? hostName : address.host, port: bound.port)
+    }
+}
+
+/// What a node for development has beyond other nodes.
+package struct DevelopmentSettings: Sendable {
+    /// Further names of the one namespace.
+    package var namespaces: [String] = []
+    /// The numbers of their types, by name. They are registered before the first client is served.
+    package var searchAttributes: [String: Int32] = [:]
+
+    package init() {}
+}
+
+/// What happens while a node starts, for whoever wants to show it.
+public enum StartEvent: Sendable {
+    /// `resumed`: the data directory held the node already.
+    case starting(address: HostPort, mode: StartMode)
+    case discovering(peers: [HostPort])
+    case discovered(DiscoveredPeer)
+    case discoveryFailed(peer: HostPort, reason: String)
+    case nodeID(NodeID, assigned: NodeIDSource)
+    /// The data is damaged, in the way that `reason` tells, and will be fetched again from the cluster.
+    case repairing(reason: String)
+    /// The cluster has let the node of this id go; its data is dropped now. Nil: its id could not be read.
+    case dropping(NodeID?)
+    case clusterNodes(Int)
+    case clusterInitialised
+    case listening(HostPort)
+    case runtimeReady
+}
+
+public enum StartMode: Sendable { case bootstrap, join, resume(bootstrapFlagIgnored: Bool) }
+
+public enum NodeIDSource: Sendable { case bootstrap, configured, assigned, own }

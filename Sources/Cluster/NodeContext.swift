@@ -1,0 +1,58 @@
+import Logging
+import RaftoralBase
+import RaftoralTelemetry
+
+/// Who this node is, and what all of its parts share: the environment, the limits, the log, and whether it still runs. Confined to
+/// the loop.
+package final class NodeContext {
+    package enum Phase { case running, draining, stopped }
+
+    package let id: NodeID
+    package let clusterID: String
+    package let incarnation: Incarnation
+    /// Where the other nodes reach this one.
+    package let address: HostPort
+    package let configuration: NodeConfiguration
+    package let limits: Limits
+    package let environment: Environment
+    package let clock: any Clock
+    package let log: RateLimitedLogger
+    package var random: SeededRandom
+    package internal(set) var phase = Phase.running
+    let metrics = NodeMetrics()
+    /// Of the newest proposal, to whichever group.
+    var proposalSequence: UInt64 = 0
+    /// When the next tick is to compare the cluster with what it should be.
+    var reconcileAt: Nanoseconds = 0
+    var turn: (any TurnRequest)?
+    var onFailure: (NodeError) -> Void = { _ in }
+
+    package init(
+        id: NodeID, clusterID: String, incarnation: Incarnation, address: HostPort, configuration: NodeConfiguration,
+        environment: Environment, logger: Logger
+    ) {
+        self.id = id
+        self.clusterID = clusterID
+        self.incarnation = incarnation
+        self.address = address
+        self.configuration = configuration
+        self.environment = environment
+        limits = configuration.limits
+        clock = environment.clock
+        log = RateLimitedLogger(logger, clock: clock, limits: limits.telemetry)
+        random = SeededRandom(seed: environment.randomSeed)
+    }
+
+    func requestTurn() { turn?.request() }
+
+    /// The next tick calls `GroupService.reconcile`.
+    package func reconcileSoon() { reconcileAt = 0 }
+
+    /// Stops the node at once. What was acknowledged is on disk.
+    func stop(because error: NodeError) { onFailure(error) }
+
+    /// Unique in the cluster, because the incarnations of a node are.
+    package func makeRequestID() -> String {
+        "\(id)-\(incarnation)-" + String(UInt64.random(in: 0 ... .max, using: &random), radix: 36)
+    }
+}

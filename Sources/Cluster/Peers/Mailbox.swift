@@ -1,0 +1,56 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+
+/// Raft's messages between this node and its peers. The state of the sender's disk and its time travel with them.
+final class Mailbox {
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    private let peers: PeerTable
+    private let disk: DiskMonitor
+    private let time: ClusterTime
+    /// What the next turn steps.
+    var inbox = DoubleBuffer<(group: GroupID, message: Message)>()
+
+    init(node: NodeContext, groups: [RaftGroup], peers: PeerTable, disk: DiskMonitor, time: ClusterTime) {
+        self.node = node
+        self.groups = groups
+        self.peers = peers
+        self.disk = disk
+        self.time = time
+    }
+
+    /// False: the message was dropped, because the peer's address is unknown or this node has stopped.
+    @discardableResult
+    func send(_ message: Message, of group: GroupID) -> Bool {
+        guard node.phase != .stopped, let address = peers.address(of: message.to) else { return false }
+        node.metrics.sent(message.kind)
+        let condition = disk.advertisedCondition(node.clock.now)
+        peers.links.send(
+            message, group: group, to: message.to, at: address, disk: condition,
+            clockMilliseconds: time.advertisedMilliseconds(with: message, of: group),
+            diskProblem: condition == .inOrder ? "" : disk.advertisedProblem(condition, node.clock.now))
+        return true
+    }
+
+    func record(_ envelope: RaftEnvelope) {
+        disk.record(envelope.disk, envelope.diskProblem, of: envelope.fromNodeID)
+        time.recordTime(envelope.clockMilliseconds, of: envelope.fromNodeID)
+    }
+
+    /// Nil, or why the message is refused.
+    func receive(_ received: PeerMessage) -> String? {
+        guard groups[received.group] != nil else { return "there is no group \(received.group) here" }
+        guard received.message.to == node.id else { return "this is node \(node.id), not \(received.message.to)" }
+        guard node.phase != .stopped else { return nil }
+        peers.didHear(received.message.from)
+        node.metrics.received(received.message.kind)
+        enqueue(received.message, group: received.group)
+        return nil
+    }
+
+    func enqueue(_ message: Message, group: GroupID) {
+        inbox.append((group, message))
+        node.requestTurn()
+    }
+}

@@ -1,0 +1,96 @@
+import RaftoralBase
+import RaftoralTransport
+
+/// The other nodes: who is a member, where each one is, its stream to this node, and when it was last heard.
+final class PeerTable {
+    let membership: MembershipMachine
+    let links: PeerLinks
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    /// The newest stream from each peer.
+    private(set) var inboundStreams = FlatMap<NodeID, ServerStream>()
+    private(set) var lastHeard = FlatMap<NodeID, Nanoseconds>()
+    /// Addresses that peers gave of themselves; used until the membership has them.
+    private var greetedAddresses = FlatMap<NodeID, HostPort>()
+
+    init(node: NodeContext, groups: [RaftGroup], membership: MembershipMachine, links: PeerLinks) {
+        self.node = node
+        self.groups = groups
+        self.membership = membership
+        self.links = links
+    }
+
+    func isMember(_ peer: NodeID) -> Bool { membership.isMember(peer) || groups.contains { $0.members.contains(peer) } }
+
+    func address(of peer: NodeID) -> HostPort? {
+        // A node that was started with another address is heard from there before the membership has it.
+        if inboundStreams[peer] != nil, let greeted = greetedAddresses[peer] { return greeted }
+        // A removed node has no address in the membership, and gets messages until its groups are without it.
+        return membership.address(of: peer) ?? greetedAddresses[peer] ?? links.address(of: peer)
+    }
+
+    /// Opens the stream to the peer, which tells it this node's address.
+    func greet(_ peer: NodeID) {
+        if peer != node.id, let address = address(of: peer) { links.greet(peer, at: address) }
+    }
+
+    // MARK: - Liveness
+
+    /// Only members are recorded: there could be any number of other senders.
+    func didHear(_ peer: NodeID) { if lastHeard[peer] != nil || isMember(peer) { lastHeard[peer] = node.clock.now } }
+
+    func isAlive(_ peer: NodeID, _ now: Nanoseconds) -> Bool {
+        wasHeard(peer, within: node.limits.node.ownerFailureMilliseconds, now)
+    }
+
+    /// Heard within a few heartbeats. `isAlive` would be too slow for a removal, whose majority could be gone by then.
+    func isFresh(_ peer: NodeID, _ now: Nanoseconds) -> Bool {
+        let heartbeat = node.limits.raft.tickMilliseconds * UInt64(node.limits.raft.heartbeatTicks)
+        return wasHeard(peer, within: node.limits.node.freshContactHeartbeatCount * heartbeat, now)
+    }
+
+    private func wasHeard(_ peer: NodeID, within milliseconds: UInt64, _ now: Nanoseconds) -> Bool {
+        peer == node.id || lastHeard[peer].map { now < $0 + .milliseconds(milliseconds) } ?? false
+    }
+
+    func forgetFormerMembers() {
+        links.retain(idleFor: .milliseconds(node.limits.node.ownerFailureMilliseconds)) { isMember($0) }
+        for (peer, _) in lastHeard where !isMember(peer) { lastHeard[peer] = nil }
+        for (peer, _) in greetedAddresses where !isMember(peer) && inboundStreams[peer] == nil {
+            greetedAddresses[peer] = nil
+        }
+    }
+
+    // MARK: - Streams
+
+    func addStream(_ stream: ServerStream, _ greeting: PeerHandshake) {
+        // A peer that connects anew has given up its older stream.
+        let older = inboundStreams.updateValue(stream, forKey: greeting.nodeID)
+        older?.finish(GRPCStatus(code: .aborted, message: "replaced by a newer stream"))
+        greetedAddresses[greeting.nodeID] = greeting.address
+        didHear(greeting.nodeID)
+    }
+
+    /// False: the stream is not the peer's newest one.
+    func removeStream(_ stream: ServerStream, of peer: NodeID) -> Bool {
+        guard inboundStreams[peer] === stream else { return false }
+        inboundStreams[peer] = nil
+        if node.phase == .running { suspect(peer) }
+        return true
+    }
+
+    /// When the leader's stream is gone, this node does not wait for the election timeout. It forgets the leader, so that it grants
+    /// pre-votes, and campaigns after a short random time. A false alarm is harmless: nodes that still hear the leader refuse.
+    private func suspect(_ peer: NodeID) {
+        for group in groups where group.leader == peer && !group.isLeader {
+            guard (try? group.core.forgetLeader()) != nil, group.isVoter else { continue }
+            let delay = UInt64.random(in: 1...node.limits.node.suspicionMilliseconds, using: &node.random)
+            _ = node.clock.schedule(after: .milliseconds(delay)) { [node, weak group] in
+                guard let group, node.phase == .running, group.leader == .none else { return }
+                try? group.core.campaign()
+                node.requestTurn()
+            }
+        }
+        node.requestTurn()
+    }
+}

@@ -1,0 +1,144 @@
+import RaftoralBase
+import RaftoralTransport
+
+/// Whether this node is fit to serve: each of its groups has a leader, and the node keeps confirming by linearizable reads
+/// that its state is as new as everything acknowledged anywhere. A node that stays unfit sends its clients away.
+///
+/// Checks the groups on every tick, and retries reads that got no answer. Timeouts are counted in ticks, because a blocked
+/// event loop says nothing about the health of peers and disks.
+final class Readiness {
+    private struct GroupState {
+        /// A read was confirmed, and the group has neither stalled nor been without a leader for long since.
+        var isCaughtUp = false
+        var isProbing = false
+        var ticksSinceConfirmation: UInt64 = 0
+        var leaderlessTicks: UInt64 = 0
+        /// For which the state store has kept the group from taking commands.
+        var heldUpTicks: UInt64 = 0
+    }
+
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    private let disk: DiskMonitor
+    private let reconciler: MembershipReconciler
+    private let server: GRPCServer
+    private var states = FlatMap<GroupID, GroupState>()
+    /// The write to the log that is under way, by its beginning, and for how long it has been.
+    private var write: (since: Nanoseconds?, ticks: UInt64) = (nil, 0)
+    private var unreadyTicks: UInt64 = 0
+    private var lastReasons: [String] = []
+
+    var services: [any GroupService] = []
+    /// The reasons have changed.
+    var onChange: () -> Void = {}
+
+    init(
+        node: NodeContext, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, server: GRPCServer
+    ) {
+        self.node = node
+        self.groups = groups
+        self.disk = disk
+        self.reconciler = reconciler
+        self.server = server
+    }
+
+    /// Empty: ready. In plain words what is missing.
+    var reasons: [String] {
+        if node.phase != .running { return ["the node is shutting down"] }
+        if reconciler.isRemoved { return ["the node was removed from the cluster"] }
+        var reasons = groups.compactMap(reason)
+        if isLeftBehind || write.ticks >= stalledTicks, let problem = disk.problem(node.clock.now) {
+            reasons.append(problem)
+        }
+        return reasons.isEmpty ? services.compactMap(\.unreadyReason) : reasons
+    }
+
+    var isReady: Bool { reasons.isEmpty }
+
+    private func reason(_ group: RaftGroup) -> String? {
+        if group.leader == .none { return "group \(group.id) has no leader" }
+        guard let state = states[group.id], state.isCaughtUp else { return "group \(group.id) has not caught up" }
+        return state.heldUpTicks >= stalledTicks ? "group \(group.id) waits for its state store" : nil
+    }
+
+    /// Others continue and this node cannot follow. When all are full, its reads are as good as theirs.
+    private var isLeftBehind: Bool {
+        disk.isFull
+            && groups.contains { group in
+                let leaders = disk.peerConditions[group.leader]
+                return !group.isLeader && group.leader != .none && leaders != .full && leaders != .fullMajority
+            }
+    }
+
+    func tick() {
+        for group in groups { watch(group) }
+        write = (
+            disk.writingSince, disk.writingSince.map { $0 == write.since ? write.ticks + 1 : 0 } ?? 0
+        )
+        let reasons = reasons
+        unreadyTicks = reasons.isEmpty ? 0 : unreadyTicks + 1
+        updateDismissal(reasons)
+        guard reasons != lastReasons else { return }
+        lastReasons = reasons
+        onChange()
+    }
+
+    private func watch(_ group: RaftGroup) {
+        var state = states[group.id] ?? GroupState()
+        // A full disk has a rule of its own.
+        let isExcused = disk.isFull
+        let probeTicks = ticks(node.limits.node.readinessProbeMilliseconds)
+        state.ticksSinceConfirmation = isExcused ? 0 : state.ticksSinceConfirmation + 1
+        state.heldUpTicks = group.isAheadOfStore && !isExcused ? state.heldUpTicks + 1 : 0
+        state.leaderlessTicks = group.leader == .none ? state.leaderlessTicks + 1 : 0
+        // An election in time loses nothing; after a longer one others may have gone on without this node.
+        if state.leaderlessTicks > 2 * UInt64(node.limits.raft.electionTicks)
+            || state.ticksSinceConfirmation >= probeTicks + stalledTicks
+        {
+            state.isCaughtUp = false
+        }
+        let isDue = !state.isCaughtUp || state.ticksSinceConfirmation >= probeTicks
+        if isDue, !state.isProbing, group.leader != .none {
+            state.isProbing = true
+            probe(group)
+        }
+        states[group.id] = state
+    }
+
+    /// Not by `readBarrier`: this read is neither refused with those of clients, nor counted among them.
+    private func probe(_ group: RaftGroup) {
+        // A read that takes longer confirms a state that is too old by then.
+        let expires = node.clock.now + .milliseconds(node.limits.node.stalledMilliseconds)
+        // The group itself holds this until it is answered.
+        group.reads.add(expires: expires) { [unowned self, unowned group] result in
+            guard var state = states[group.id] else { return }
+            state.isProbing = false
+            if case .success = result, group.leader != .none {
+                state.isCaughtUp = true
+                state.ticksSinceConfirmation = 0
+            }
+            states[group.id] = state
+        }
+    }
+
+    private func updateDismissal(_ reasons: [String]) {
+        let wasDismissing = server.dismissal != nil
+        guard node.phase == .running, wasDismissing || !reasons.isEmpty else { return }
+        if reasons.isEmpty {
+            server.dismissal = nil
+            return node.log(.notice, "the node is ready, and serves clients again")
+        }
+        guard unreadyTicks >= ticks(node.limits.node.unreadyGraceMilliseconds),
+            !wasDismissing || reasons != lastReasons
+        else { return }
+        let text = reasons.joined(separator: "; ")
+        if !wasDismissing {
+            node.log(.warning, "the node is not ready, and sends its clients away", ["reason": "\(text)"])
+        }
+        server.dismissal = GRPCStatus(.unavailable, "node \(node.id) cannot serve (\(text)): ask another node")
+    }
+
+    private var stalledTicks: UInt64 { ticks(node.limits.node.stalledMilliseconds) }
+
+    private func ticks(_ milliseconds: UInt64) -> UInt64 { max(1, milliseconds / node.limits.raft.tickMilliseconds) }
+}

@@ -1,0 +1,174 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTransport
+
+/// Makes backups of a group's state, and hands them out piece by piece: one at a time.
+///
+/// A backup is an image of the state store. Confined to the loop.
+final class BackupServer {
+    typealias Completion<Response> = (Result<Response, GRPCStatus>) -> Void
+
+    private struct Backup {
+        var id: UInt64
+        var file: FileServer
+    }
+
+    private let node: NodeContext
+    private let stores: GroupStores
+    private let group: LocalGroup
+    private let membershipGroup: LocalGroup
+    private let membership: MembershipMachine
+    private var current: Backup?
+    private var isMaking = false
+    private var isClosed = false
+
+    init(
+        node: NodeContext, stores: GroupStores, group: LocalGroup, membershipGroup: LocalGroup,
+        membership: MembershipMachine
+    ) {
+        self.node = node
+        self.stores = stores
+        self.group = group
+        self.membershipGroup = membershipGroup
+        self.membership = membership
+    }
+
+    private var limits: NodeLimits { node.limits.node }
+
+    func register(on router: Router) {
+        router.serve { (call, _: BeginBackupRequest) in
+            self.begin(isCancelled: { call.isCancelled }, completion: { call.complete($0) })
+        }
+        router.serve { call, request in self.read(request) { call.complete($0) } }
+        router.serve { call, request in call.respond(self.end(request)) }
+    }
+
+    // MARK: - Making one
+
+    /// - Parameter isCancelled: whether the caller has stopped waiting.
+    func begin(isCancelled: @escaping () -> Bool, completion: @escaping Completion<BeginBackupResponse>) {
+        guard !isMaking, current == nil else {
+            return completion(
+                .failure(
+                    GRPCStatus(
+                        code: .resourceExhausted,
+                        message:
+                            "node \(node.id) has a backup for somebody else: try again in a minute, or ask another node"
+                    )))
+        }
+        isMaking = true
+        // The membership comes second, so that it has every node that has proposed anything in the backup.
+        group.readBarrier { [self] result in
+            if case .failure(let failure) = result { return refuse(failure.status, completion) }
+            membershipGroup.readBarrier { [self] result in
+                if case .failure(let failure) = result { return refuse(failure.status, completion) }
+                make(isCancelled, completion)
+            }
+        }
+    }
+
+    private func refuse(_ status: GRPCStatus, _ completion: Completion<BeginBackupResponse>) {
+        isMaking = false
+        completion(.failure(status))
+    }
+
+    private func make(_ isCancelled: @escaping () -> Bool, _ completion: @escaping Completion<BeginBackupResponse>) {
+        guard !isClosed, !isCancelled() else {
+            return refuse(GRPCStatus(code: .unavailable, message: "nobody waits for the backup any more"), completion)
+        }
+        let id = UInt64.random(in: 1...(.max >> 1), using: &node.random)
+        let path = "\(stores.directory.backupPath)/\(id).sqlite"
+        let info = BackupInfo(
+            clusterID: node.clusterID, node: node.id, program: Version.text,
+            createdMilliseconds: node.clock.wallMilliseconds, directory: membership.state.encoded())
+        stores.makeImage(of: group.id, at: path) {
+            [schema = stores.schema, disk = node.environment.disk] () throws(StorageError) in
+            try BackupFile.make(of: path, info: info, schema: schema, disk: disk)
+        } completion: { [weak self, environment = node.environment] result in
+            guard let self, !isClosed, !isCancelled() else {
+                self?.isMaking = false
+                FileServer.remove(path, environment)
+                return completion(
+                    .failure(GRPCStatus(code: .unavailable, message: "this node is shutting down: ask another one")))
+            }
+            isMaking = false
+            switch result {
+            case .failure(let error): completion(.failure(error.backupStatus))
+            case .success(let made):
+                let file = FileServer(
+                    path, byteCount: made.byteCount, checksum: made.checksum, environment: node.environment,
+                    pieceByteCountMax: limits.backupPieceByteCount, bytesPerSecondMax: limits.backupBytesPerSecondMax)
+                current = Backup(id: id, file: file)
+                watch(id)
+                completion(
+                    .success(
+                        BeginBackupResponse(
+                            backupID: id, byteCount: made.byteCount, checksum: made.checksum,
+                            appliedIndex: made.head.metadata.index, nodeID: node.id)))
+            }
+        }
+    }
+
+    // MARK: - Handing it out
+
+    func read(_ request: ReadBackupRequest, completion: @escaping Completion<ReadBackupResponse>) {
+        guard let backup = current, backup.id == request.backupID else { return completion(.failure(unknown)) }
+        guard backup.file.readerCount == 0 else {
+            return completion(
+                .failure(
+                    GRPCStatus(code: .resourceExhausted, message: "a piece of this backup is being read: one at a time")
+                ))
+        }
+        backup.file.read(at: request.offset) { result in
+            switch result {
+            case .success(let piece)?:
+                completion(.success(ReadBackupResponse(data: piece, checksum: StateFiles.checksumOf(piece))))
+            case .failure(let error)?: completion(.failure(error.backupStatus))
+            case nil: completion(.failure(GRPCStatus(code: .notFound, message: "the backup is gone")))
+            }
+        }
+    }
+
+    func end(_ request: EndBackupRequest) -> EndBackupResponse {
+        // Asked again because the answer was lost: it is gone.
+        if current?.id == request.backupID { drop() }
+        return EndBackupResponse()
+    }
+
+    private var unknown: GRPCStatus {
+        GRPCStatus(
+            code: .notFound,
+            message: "node \(node.id) does not have this backup: it goes after "
+                + "\(limits.backupIdleMilliseconds / 1000) s without a reader, and with the process. Begin a new one")
+    }
+
+    /// Whoever asked for it may never come back.
+    private func watch(_ id: UInt64) {
+        guard let backup = current, backup.id == id else { return }
+        let idleTime = backup.file.idleTime
+        let end = Nanoseconds.milliseconds(limits.backupIdleMilliseconds)
+        guard idleTime < end else { return drop() }
+        _ = node.clock.schedule(after: max(end - idleTime, .milliseconds(1000))) { [weak self] in
+            self?.watch(id)
+        }
+    }
+
+    private func drop() {
+        current?.file.remove()
+        current = nil
+    }
+
+    func close() {
+        isClosed = true
+        drop()
+    }
+}
+
+extension StorageError {
+    fileprivate var backupStatus: GRPCStatus {
+        let code: GRPCCode = if case .noSpace = self { .resourceExhausted } else { .internalError }
+        return GRPCStatus(code: code, message: "the backup cannot be written: \(self)")
+    }
+}

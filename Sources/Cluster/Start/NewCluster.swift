@@ -1,0 +1,87 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+import RaftoralStorage
+
+/// A cluster of one node that continues from a state which another cluster had: what a recovery and a restore make.
+struct NewCluster {
+    struct Group {
+        var id: GroupID
+        /// The first index and term of the new cluster. Above all that the state was made of.
+        var position: LogPoint
+        var digest: UInt64
+        var machine: any StateMachine
+    }
+
+    var identity: NodeIdentity
+    var groups: [Group]
+
+    /// Who the one node is, and the directory of its cluster. Nil when all node ids are spent.
+    ///
+    /// Ids of the old cluster stay spent: by them the state remembers who proposed what.
+    static func successor(
+        of old: MembershipState, address: HostPort, _ random: inout SeededRandom
+    ) -> (NodeIdentity, MembershipState)? {
+        let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).ordered()
+        let id = NodeID(max(old.highestNodeID, spent.last ?? .none).rawValue + 1)
+        guard id <= MembershipMachine.highestAssignableID else { return nil }
+        let identity = NodeIdentity(
+            clusterID: makeClusterID(&random), nodeID: id, incarnation: 0, advertisedAddress: address.description,
+            groups: old.groupIDs.ordered())
+        let membership = MembershipState(
+            clusterID: identity.clusterID, highestNodeID: id,
+            members: [MembershipRecord(nodeID: id, address: address.description)], groupIDs: old.groupIDs,
+            removedNodeIDs: spent, protocolLevel: old.protocolLevel)
+        return (identity, membership)
+    }
+
+    /// Writes the groups' state stores and their log durably. A store that exists keeps the ended runs that no machine has.
+    func write(to data: DataDirectory.NextData, schema: StateSchema, disk: any Disk, work: any Work, limits: Limits)
+        async throws(NodeError)
+    {
+        let (log, _) = try onStorage { () throws(StorageError) in
+            try DurableLog.open(directory: data.logPath, disk: disk, work: work, limits: limits.log)
+        }
+        do throws(NodeError) {
+            for group in groups {
+                let metadata = SnapshotMetadata(
+                    index: group.position.index, term: group.position.term,
+                    confState: ConfState(voters: [identity.nodeID]))
+                try onStorage { () throws(StorageError) in
+                    let store = try StateStore(
+                        group.id, directory: data.statePath, schema: schema, disk: disk, work: work,
+                        limits: limits.state)
+                    defer { store.close() }
+                    try store.begin(with: group.machine.firstBatch(StateHead(metadata: metadata, digest: group.digest)))
+                }
+                try await log.restart(
+                    group.id, after: metadata, HardState(term: metadata.term, vote: .none, commit: metadata.index))
+            }
+        } catch {
+            await log.closeInOrder()
+            throw error
+        }
+        await log.closeInOrder()
+    }
+}
+
+extension DurableLog {
+    /// Records durably that the group's log continues after a stored state.
+    func restart(_ group: GroupID, after metadata: SnapshotMetadata, _ hardState: HardState) async throws(NodeError) {
+        let result = await withCheckedContinuation { continuation in
+            append([.snapshot(group, metadata), .hardState(group, hardState)]) { continuation.resume(returning: $0) }
+        }
+        try onStorage(result.get)
+    }
+
+    func closeInOrder() async {
+        await withCheckedContinuation { continuation in close { continuation.resume() } }
+    }
+}
+
+/// A name that no other cluster has.
+func makeClusterID(_ random: inout SeededRandom) -> String {
+    let high = UInt64.random(in: 0 ... .max, using: &random)
+    let low = UInt64.random(in: 0 ... .max, using: &random)
+    return String(high, radix: 36) + String(low, radix: 36)
+}

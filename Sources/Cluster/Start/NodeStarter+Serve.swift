@@ -1,0 +1,112 @@
+import Logging
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+import RaftoralStorage
+
+/// What a node has opened and recovered, and its cluster takes over.
+struct OpenedNode {
+    let node: NodeContext
+    /// With the ends of its logs.
+    let instance: NodeInstance
+    let directory: DataDirectory
+    let schema: StateSchema
+    let durableLog: DurableLog
+    let stores: FlatMap<GroupID, GroupStore>
+    /// That of the membership, then the other one.
+    let groups: [RaftGroup]
+    let membership: MembershipMachine
+}
+
+// From what is stored to a node that serves.
+extension NodeStarter {
+    func serve(
+        _ identity: NodeIdentity, _ advertised: HostPort, _ opened: OpenedStorage, members: Int?
+    ) async throws(NodeError) -> Cluster {
+        var identity = identity
+        do {
+            try dataDirectory.dropBackups()
+            identity.incarnation = try dataDirectory.beginIncarnation() ?? identity.incarnation
+        } catch {
+            throw .storage(error)
+        }
+        guard identity.groups.ordered() == [.membership, .firstWorkflows] else {
+            throw .joinRefused(reason: "its groups are \(identity.groups), and this program knows only groups 0 and 1")
+        }
+        let membership = MembershipMachine()
+        membership.injectedBugs = configuration.injectedBugs
+        var (groups, membershipEntries) = ([RaftGroup](), [Entry]())
+        for id in identity.groups.ordered() {
+            let machine = makeMachine(of: id, membership)
+            let recovery = try await recover(id, into: machine, opened)
+            groups.append(try makeGroup(id, identity, machine, recovery))
+            if id == .membership { membershipEntries = recovery.entries }
+        }
+        let instance = NodeInstance(
+            nodeID: identity.nodeID, incarnation: identity.incarnation, token: random.next(),
+            positions: groups.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
+        if members == nil {
+            let known = StartHandshake.members(membership, membershipEntries)
+            try await StartHandshake(
+                environment: environment, limits: configuration.limits, directory: configuration.dataDirectory,
+                request: HandshakeRequest(clusterID: identity.clusterID, instance: instance)
+            ).shake(with: known)
+        }
+        report(.clusterNodes(members ?? max(1, membership.state.members.count)))
+        let node = NodeContext(
+            id: identity.nodeID, clusterID: identity.clusterID, incarnation: identity.incarnation, address: advertised,
+            configuration: configuration, environment: environment, logger: logger)
+        let cluster = Cluster(
+            OpenedNode(
+                node: node, instance: instance, directory: dataDirectory, schema: machines.schema,
+                durableLog: opened.log,
+                stores: try groupStores(of: groups), groups: groups, membership: membership), self)
+        wire(cluster)
+        cluster.begin()
+        gate.isOpen = configuration.development == nil
+        // A single voter need not wait for an election timeout.
+        for group in groups where group.configuration.voters == [identity.nodeID] { try? group.core.campaign() }
+        let patience = environment.clock.now + .milliseconds(configuration.limits.node.proposalTimeoutMilliseconds)
+        let isNew = members != nil
+        await cluster.wait(until: patience) {
+            // The first node of a cluster has nothing to catch up with: it passes health checks once it has started.
+            if members == 1 { return cluster.readiness.isReady }
+            return !isNew || cluster.groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
+        }
+        // Its disk may have failed, or the cluster removed it, before anybody could be told.
+        if let reason = cluster.stopReason { throw reason }
+        report(.clusterInitialised)
+        report(.listening(listener.address))
+        report(.runtimeReady)
+        return cluster
+    }
+
+    private func groupStores(of groups: [RaftGroup]) throws(NodeError) -> FlatMap<GroupID, GroupStore> {
+        var stores = FlatMap<GroupID, GroupStore>()
+        for group in groups {
+            stores[group.id] = GroupStore(
+                try onStorage { () throws(StorageError) in try openStore(of: group.id) },
+                writtenIndex: group.storedIndex,
+                clock: environment.clock,
+                fullDiskRetry: .milliseconds(configuration.limits.node.fullDiskRetryMilliseconds))
+        }
+        return stores
+    }
+
+    func makeMachine(of group: GroupID, _ membership: MembershipMachine) -> any StateMachine {
+        group == .membership ? membership : machines.make(group)
+    }
+
+    private func makeGroup(
+        _ id: GroupID, _ identity: NodeIdentity, _ machine: any StateMachine, _ recovery: GroupRecovery
+    ) throws(NodeError) -> RaftGroup {
+        let group = try RaftGroup(
+            id: id, node: identity.nodeID, incarnation: identity.incarnation, recovered: recovery, machine: machine,
+            limits: configuration.limits, random: SeededRandom(seed: random.next()),
+            injectedCoreBugs: configuration.injectedCoreBugs)
+        group.observer = configuration.observer
+        group.injectedBugs = configuration.injectedBugs
+        if configuration.injectedBugs.contains(.readsClockInApply) { group.injectedClock = environment.clock }
+        return group
+    }
+}

@@ -1,0 +1,171 @@
+import Logging
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralStorage
+import RaftoralTransport
+
+extension Cluster {
+    /// Resumes what the data directory holds, or bootstraps, or joins. Call it on the loop. Returns once the node serves.
+    /// - Parameter wire: adds services and handlers, before the first turn.
+    package static func start(
+        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
+        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
+    ) async throws(NodeError) -> Cluster {
+        do { try configuration.limits.validate() } catch { throw .invalidLimits(error) }
+        let starter = try NodeStarter(
+            configuration, environment: environment, machines: machines, logger: logger, report: report, wire: wire)
+        do { return try await starter.start() } catch {
+            starter.abandon()
+            throw error
+        }
+    }
+}
+
+/// Walks through the start of one node.
+final class NodeStarter {
+    let configuration: NodeConfiguration
+    let environment: Environment
+    let machines: StateMachines
+    let logger: Logger
+    let report: (StartEvent) -> Void
+    let wire: (Cluster) -> Void
+    let dataDirectory: DataDirectory
+    let server: GRPCServer
+    let listener: any Listener
+    let gate = Gate()
+    let turns: NodeTurns
+    var openedLog: DurableLog?
+    var openedStores: [GroupID: StateStore] = [:]
+    var random: SeededRandom
+
+    /// Until the node serves, whoever connects is turned away at once and tries again.
+    final class Gate { var isOpen = false }
+
+    init(
+        _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
+        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
+    ) throws(NodeError) {
+        self.configuration = configuration
+        self.environment = environment
+        self.machines = machines
+        self.wire = wire
+        self.logger = logger
+        self.report = report
+        random = SeededRandom(seed: environment.randomSeed)
+        let mayBeNew = configuration.bootstrap || !configuration.peers.isEmpty
+        // Opening would leave a directory and its lock behind.
+        guard mayBeNew || Self.mayHoldData(configuration.dataDirectory, environment.disk) else { throw .nothingToDo }
+        do {
+            dataDirectory = try DataDirectory.open(
+                configuration.dataDirectory, disk: environment.disk,
+                takesDamagedIdentity: configuration.repairsFromPeers)
+        } catch {
+            throw .storage(error)
+        }
+        guard dataDirectory.holdsNode || mayBeNew else {
+            dataDirectory.close()
+            throw .nothingToDo
+        }
+        turns = NodeTurns(environment.turns)
+        do throws(NetworkError) {
+            let server = GRPCServer(
+                clock: environment.clock, turns: environment.turns, limits: configuration.limits.wire)
+            self.server = server
+            listener = try environment.network.listen(on: configuration.address) { [gate] connection in
+                if gate.isOpen { server.accept(connection) } else { connection.close() }
+            }
+        } catch {
+            dataDirectory.close()
+            throw .cannotBind(error)
+        }
+    }
+
+    /// True also when the directory cannot be read: opening it reports why.
+    private static func mayHoldData(_ directory: String, _ disk: any Disk) -> Bool {
+        do { return try !disk.list(directory).isEmpty } catch { return error.kind != .notFound }
+    }
+
+    func abandon() {
+        turns.end()
+        openedLog?.close()
+        closeStores()
+        listener.close()
+        dataDirectory.close()
+    }
+
+    func closeStores() {
+        for (_, store) in openedStores.ordered(by: { $0.key < $1.key }) { store.close() }
+        openedStores = [:]
+    }
+
+    func start() async throws(NodeError) -> Cluster {
+        let advertised = configuration.advertised(bound: listener.address)
+        // A repair was interrupted after the cluster had let the node go.
+        if dataDirectory.isRetired {
+            guard !configuration.peers.isEmpty else {
+                throw .joinRefused(
+                    reason: "\(configuration.dataDirectory) is that of a node that its cluster has let go, and goes on "
+                        + "as another member of it: name others by --peers, or empty the directory")
+            }
+            try onStorage { () throws(StorageError) in try dataDirectory.dropData() }
+        }
+        if let damage = dataDirectory.identityDamage { return try await repair(.storage(damage), of: nil, advertised) }
+        if let identity = dataDirectory.identity, dataDirectory.holdsNode {
+            do throws(NodeError) {
+                return try await resume(identity, advertised)
+            } catch {
+                guard configuration.repairsFromPeers, error.isDamage else { throw error }
+                return try await repair(error, of: identity, advertised)
+            }
+        }
+        if configuration.bootstrap { return try await bootstrap(advertised) }
+        report(.starting(address: listener.address, mode: .join))
+        return try await join(advertised, as: configuration.nodeID)
+    }
+
+    func resume(_ identity: NodeIdentity, _ advertised: HostPort) async throws(NodeError) -> Cluster {
+        let mode = StartMode.resume(bootstrapFlagIgnored: configuration.bootstrap)
+        report(.starting(address: listener.address, mode: mode))
+        try await refuseForeignPeers(identity)
+        report(.nodeID(identity.nodeID, assigned: .own))
+        return try await serve(identity, advertised, try openStorage(), members: nil)
+    }
+
+    /// A node needs no peers to resume. Whoever names some expects their cluster, though, and must not get another one.
+    func refuseForeignPeers(_ identity: NodeIdentity) async throws(NodeError) {
+        let discovery = Discovery(environment: environment, limits: configuration.limits)
+        let found = await discovery.askOnce(configuration.peers).compactMap { try? $0.result.get().clusterID }
+        guard !found.contains(identity.clusterID), let other = found.first(where: { !$0.isEmpty }) else { return }
+        throw .foreignCluster(
+            directory: configuration.dataDirectory, node: identity.nodeID, clusterID: identity.clusterID,
+            peersClusterID: other)
+    }
+
+    // MARK: - Storage
+
+    struct OpenedStorage {
+        var log: DurableLog
+        var recovered: [GroupID: RecoveredGroup]
+    }
+
+    func openStorage() throws(NodeError) -> OpenedStorage {
+        do {
+            let (log, recovered) = try DurableLog.open(
+                directory: dataDirectory.logPath, disk: environment.disk, work: environment.work,
+                limits: configuration.limits.log)
+            openedLog = log
+            return OpenedStorage(log: log, recovered: recovered)
+        } catch {
+            throw .storage(error)
+        }
+    }
+
+    func save(_ identity: NodeIdentity) throws(NodeError) {
+        try onStorage { () throws(StorageError) in try dataDirectory.saveIdentity(identity) }
+    }
+}
+
+extension DataDirectory {
+    /// A bootstrap that did not come to its end has left an identity without groups.
+    fileprivate var holdsNode: Bool { identity?.groups.isEmpty == false }
+}

@@ -1,0 +1,211 @@
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+/// The replicated state of a feature. As pure as the engine.
+public protocol Component: AnyObject {
+    /// Nil: the command is not one of this feature.
+    /// - Parameter milliseconds: the cluster's time of the entry.
+    func apply(
+        _ command: ExecutionCommand, at milliseconds: Int64, in engine: ExecutionMachine
+    ) throws(ExecutionRejection) -> ExecutionResult?
+    /// For the simulator, which compares replicas. `other` is of the same type.
+    func hasSameState(as other: any Component) -> Bool
+}
+
+// The two kinds of log entries, and which part of the engine applies each command.
+extension ExecutionMachine {
+    /// A command of Raftoral's own API or of a Swift workflow.
+    public func apply(_ command: Command, _ context: ApplyContext) -> (
+        result: CommandResult, effects: [ExecutionEffect]
+    ) {
+        var context = context
+        if let answer = admit(&context) { return (answer, []) }
+        do throws(CommandRejection) {
+            if let result = try formerRuns?.apply(command, context, in: self) { return (result, []) }
+            if let result = try applyUnlessOfRun(command, context) { return (result, []) }
+        } catch {
+            return (.refused(error), [])
+        }
+        var change = makeChange(context)
+        if rules.recoversWhenFull { evictEndedRuns(&change) }
+        let result: CommandResult
+        do throws(CommandRejection) { result = try perform(command, &change) } catch { result = .refused(error) }
+        deliver(&change)
+        return (result, change.effects)
+    }
+
+    /// A command for variables or settings. Nil: it is for a run.
+    public func applyUnlessOfRun(_ command: Command, _ context: ApplyContext) throws(CommandRejection) -> CommandResult?
+    {
+        switch command {
+        case .variablePut(let put): try variables.apply(put, in: self)
+        case .variableCompareAndSwap(let swap): try variables.apply(swap, in: self)
+        case .variableDelete(let delete): try variables.apply(delete, in: self)
+        case .settings(let settings): try apply(settings, context)
+        default: nil
+        }
+    }
+
+    /// A command of Temporal's API, of the leader, or of a feature.
+    /// - Parameter offers: workers that wait for tasks.
+    public func apply(
+        _ command: ExecutionCommand, _ context: ApplyContext, offers: [TaskOffer] = []
+    ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
+        var context = context
+        if admit(&context) != nil { return (.duplicate, []) }
+        if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(Int(adoption.count), context)) }
+        var change = makeChange(context)
+        resetPieces.dropAbandoned(at: change.now)
+        if rules.recoversWhenFull { evictEndedRuns(&change) }
+        var result = ExecutionResult.done
+        do throws(ExecutionRejection) {
+            result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
+        } catch {
+            result = .refused(error)
+        }
+        deliver(&change)
+        if !offers.isEmpty { handOut(to: offers, &change) }
+        return (result, change.effects)
+    }
+
+    /// Nil: the command is new. Otherwise the answer to a repeated proposal.
+    private func admit(_ context: inout ApplyContext) -> CommandResult? {
+        if settings != nil {
+            newestMilliseconds = max(newestMilliseconds, context.timeMilliseconds)
+            // Leaders keep time from going back, but the engine does not rely on that.
+            context.timeMilliseconds = newestMilliseconds
+            formerRuns?.evictEndedRuns(in: self)
+        }
+        guard let origin = context.origin else { return nil }
+        return proposals.admit(origin, windowCountMax: limits.originWindowCountMax)
+    }
+
+    func makeChange(_ context: ApplyContext) -> Change {
+        var entropy = StableHash(seed: UInt64(bitPattern: context.timeMilliseconds))
+        if let origin = context.origin {
+            entropy.add(origin.node.rawValue)
+            entropy.add(origin.incarnation.rawValue)
+            entropy.add(origin.sequence)
+        }
+        return Change(
+            index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
+            attributeTypes: searchAttributes, injectedBugs: injectedBugs)
+    }
+
+    private func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
+        -> ExecutionResult
+    {
+        switch command {
+        case .start(let start): return try apply(start, &change)
+        case .signal(let signal):
+            let found = try find(signal.request.workflowExecution)
+            let isRepeated = found.knowsSignal(signal.request.requestID, rules)
+            if isRepeated, !found.isRunning { return .done }
+            let run = try running(signal.request.workflowExecution)
+            if !(isRepeated && rules.recoversWhenFull) {
+                try requireSpace(for: signal.request.input.count + signal.request.header.count, in: run, &change)
+            }
+            return try update(run, &change) { run, change throws(ExecutionRejection) in
+                try run.signal(signal.request, &change)
+            }
+        case .cancel(let cancel):
+            let run = try find(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
+            guard run.isRunning else { return .done }
+            return update(run, &change) { $0.requestCancel(cancel.request, &$1) }
+        case .terminate(let terminate):
+            let run = try running(
+                terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
+            return update(run, &change) { $0.terminate(terminate.request, &$1) }
+        case .startWorkflowTask(let start):
+            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
+                try run.startWorkflowTask(start, &change)
+            }
+        case .returnWorkflowTask(let back):
+            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
+                try run.returnWorkflowTask(back.token, &change)
+            }
+        case .reclaimTask(let reclaim):
+            let run = try task(reclaim.token.run)
+            return try handOut(run, reclaim.requestID, &change) { run, change throws(ExecutionRejection) in
+                try run.reclaim(reclaim.token, change)
+            }
+        case .completeWorkflowTask(let completion):
+            let run = try task(completion.token.run)
+            if !rules.recoversWhenFull, completion.request.commands.contains(where: \.startsChild) {
+                try requirePlace(change)
+            }
+            return try update(run, &change) { run, change throws(ExecutionRejection) in
+                try run.completeWorkflowTask(completion, &change)
+            }
+        case .failWorkflowTask(let failure):
+            return try update(task(failure.token.run), &change) { run, change throws(ExecutionRejection) in
+                try run.failWorkflowTask(failure, &change)
+            }
+        case .startActivity(let start):
+            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
+                try run.startActivity(start, &change)
+            }
+        case .returnActivity(let back):
+            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
+                try run.returnActivity(back.token, &change)
+            }
+        case .endActivity(let end):
+            return try update(activityRun(end.target), &change) { run, change throws(ExecutionRejection) in
+                try run.endActivity(end, &change)
+            }
+        case .heartbeat(let heartbeat):
+            return try update(activityRun(heartbeat.target), &change) { run, change throws(ExecutionRejection) in
+                try run.heartbeat(heartbeat, &change)
+            }
+        case .raiseLevel(let raise):
+            rules = Rules(level: max(rules.level, raise.level))
+            return .done
+        case .announceQuery(let query):
+            return update(try task(query.run), &change) { $0.announce(query, &$1) }
+        case .advance(let advance):
+            guard let run = runs[advance.run] else { return .done }
+            change.former = advance.former
+            return update(run, &change) { $0.advance(&$1) }
+        case .update(let asked):
+            let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
+            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) {
+                try requireSpace(for: asked.request.request?.input.count ?? 0, in: run, &change)
+            }
+            return try update(run, &change) { run, change throws(ExecutionRejection) in
+                try run.admit(asked.request, &change)
+                return .updating(run.id.index)
+            }
+        case .reset(let reset): return try apply(reset, &change)
+        case .resetPiece(let piece):
+            try resetPieces.add(piece, change)
+            return .done
+        case .resetStickyQueue(let reset):
+            return update(try running(reset.execution), &change) { $0.leaveStickyQueue(&$1) }
+        case .pauseActivity(let pause):
+            let request = pause.request
+            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.pause(request, &change)
+            }
+        case .unpauseActivity(let unpause):
+            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.unpause(unpause, &change)
+            }
+        case .resetActivity(let reset):
+            let request = reset.request
+            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.reset(request, &change)
+            }
+        case .activityOptions(let options):
+            let request = options.request
+            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.changeOptions(request, &change)
+            }
+        default:
+            for component in components {
+                if let result = try component.apply(command, at: change.now, in: self) { return result }
+            }
+            throw .invalid("no feature of this program applies the command")
+        }
+    }
+}

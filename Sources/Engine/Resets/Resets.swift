@@ -1,0 +1,270 @@
+import RaftoralTemporalMessages
+
+// Resets: a new run continues from an earlier workflow task of another one, with the signals and updates that came after it.
+extension ExecutionMachine {
+    func apply(
+        _ reset: ExecutionCommand.Reset, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let request = reset.request
+        let forgotten = try resetPieces.takeRuns(of: reset)
+        guard let workflowID = request.workflowExecution?.workflowID, !workflowID.isEmpty else {
+            throw .invalid("WorkflowId is not set on request.")
+        }
+        let newest = run(workflowID: workflowID)
+        if let newest, !request.requestID.isEmpty, rules.isSame(newest.state.resetRequestID, request.requestID) {
+            return .started(newest.id.index, runID: newest.state.runID, isNew: true)
+        }
+        let chain = try chain(of: reset, forgotten)
+        let base = chain[0]
+        let finishID = request.workflowTaskFinishEventID
+        guard let point = ResetPoint(before: finishID, in: base.history) else {
+            throw .invalid(
+                "event \(finishID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
+            )
+        }
+        try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
+        try requireChildren(of: base, before: finishID)
+        try requireRoom(for: chain, request)
+        var restored = base.restored(before: finishID, reset, change)
+        // Its parent may have been reset since.
+        if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
+        if runs[base.id.index] != nil {
+            update(base, &change) { base, change in base.handOver(to: &restored, change) }
+        }
+        // The end of a run makes the machine forget others, and children of this one may be among them.
+        change.evicts = false
+        // First, because it puts the signals into the history that have waited for the end of a workflow task.
+        if let newest, newest.isRunning {
+            update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
+        }
+        let run = insert(restored, change)
+        run.history = base.history.prefix(through: finishID - 1)
+        return update(run, &change) { run, change in
+            run.failTask(at: point, of: base, request.reason, change)
+            for later in chain {
+                for id in (later === base ? finishID : 1)...later.history.count {
+                    guard let event = later.history.event(id), let attributes = event.attributes else { continue }
+                    if later === base { run.reapply(answer: attributes, change) }
+                    if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
+                }
+            }
+            run.didChangeOutbox()
+            for child in run.state.children { report(child, to: run, &change) }
+            run.scheduleWorkflowTask(&change)
+            return .started(run.id.index, runID: run.state.runID, isNew: true)
+        }
+    }
+
+    /// The run to reset, followed by those that continued it as new.
+    private func chain(of reset: ExecutionCommand.Reset, _ forgotten: [ForgottenRun]) throws(ExecutionRejection)
+        -> [Execution]
+    {
+        var forgotten = forgotten.compactMap { run in
+            try? Execution(
+                StoredExecution(
+                    index: run.run, state: ExecutionState(stored: run.state), firstEventID: 1, events: run.history),
+                group: group)
+        }[...]
+        let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
+        var chain: [Execution] = []
+        var next: String? = wanted.runID
+        while let runID = next {
+            // Runs are forgotten in the order of their ends, so the forgotten ones come first.
+            guard let run = run(workflowID: wanted.workflowID, runID: runID) ?? forgotten.popFirst() else {
+                throw .outdated
+            }
+            chain.append(run)
+            next = run.continuedRunID
+        }
+        return chain
+    }
+
+    /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
+    private func requireRoom(for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest)
+        throws(ExecutionRejection)
+    {
+        let finishID = request.workflowTaskFinishEventID
+        // With room for the events of the reset itself, and of the first workflow task.
+        var count = finishID + 8
+        var byteCount =
+            chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + (64 << 10)
+        for run in chain {
+            let isBase = run === chain[0]
+            for id in (isBase ? finishID : 1)...run.history.count {
+                guard let event = run.history.event(id)?.attributes else { continue }
+                let isAnswer = isBase && (event.answeredMessage ?? event.endedChild ?? finishID) < finishID
+                guard isAnswer || request.reapplies(event.eventType) else { continue }
+                count += 1
+                byteCount += run.history.slice(from: id, through: id).count
+            }
+            count += Int64(run.state.bufferedEvents.count)
+            byteCount += run.bufferedByteCount
+        }
+        guard count >= Execution.eventCountMax || byteCount >= Execution.historyByteCountMax else { return }
+        throw .precondition(
+            "the new run of workflow '\(chain[0].request.workflowID)' would begin with \(count) events of \(byteCount) bytes, "
+                + "more than a history may have: reset a later run, or exclude signals or updates")
+    }
+
+    // MARK: - Children
+
+    /// The last run of the chain that `child` began, unless the machine has forgotten it.
+    private func lastRun(of child: Temporal.WorkflowExecution) -> Execution? {
+        if let newest = run(workflowID: child.workflowID), newest.state.firstRunID == child.runID { return newest }
+        var last = run(workflowID: child.workflowID, runID: child.runID)
+        while let current = last {
+            if current.state.resetRun > 0 {
+                last = runs[current.state.resetRun]
+            } else if let next = current.history.event(current.history.count)?.attributes?.nextRunID {
+                last = run(workflowID: child.workflowID, runID: next)
+            } else {
+                break
+            }
+        }
+        return last
+    }
+
+    /// A guess at how a child has ended could make its parent do the work again.
+    private func requireChildren(of base: Execution, before finishID: Int64) throws(ExecutionRejection) {
+        var open: [Temporal.ChildWorkflowExecutionStartedEventAttributes] = []
+        for id in 1...base.history.count {
+            let event = base.history.event(id)?.attributes
+            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
+            {
+                open.append(child)
+            }
+            if let ended = event?.endedChild { open.removeAll { $0.initiatedEventID == ended } }
+        }
+        guard let lost = open.compactMap(\.workflowExecution).first(where: { lastRun(of: $0) == nil }) else { return }
+        throw .precondition(
+            "the result of child '\(lost.workflowID)' is no longer in memory: reset a later run, or to an event before the child"
+        )
+    }
+
+    /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
+    private func report(_ child: PendingChild, to run: Execution, _ change: inout Change) {
+        guard !child.execution.runID.isEmpty, let last = lastRun(of: child.execution) else { return }
+        if let event = last.history.event(last.history.count)?.attributes,
+            let end = last.childEnd(event, child.initiatedEventID)
+        {
+            return run.record([end], &change)
+        }
+        update(last, &change) { child, _ in
+            child.state.parent?.run = run.id.index
+            return .done
+        }
+    }
+}
+
+extension Execution {
+    /// Of the run that has continued this one as new.
+    public var continuedRunID: String? { state.status == .continuedAsNew ? nextRunID : nil }
+
+    /// The run that has continued this one as new, retried it, or followed it by cron.
+    public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
+
+    /// What the run was just before event `finishID`. Its timeouts begin again.
+    fileprivate func restored(
+        before finishID: Int64, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
+    ) -> ExecutionState {
+        let timeout = request.workflowExecutionTimeout.milliseconds
+        var restored = ExecutionState(
+            runID: reset.runID, request: request, status: .running, startedMilliseconds: change.now, nextAttempt: 1,
+            firstTaskMilliseconds: change.now, firstRunID: state.firstRunID,
+            chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + timeout, attempt: state.attempt,
+            parent: state.parent,
+            root: state.root, lastCompletionResult: state.lastCompletionResult,
+            resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
+        for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
+        restored.resetPoints = state.resetPoints.filter {
+            $0.runID != state.runID || $0.firstWorkflowTaskCompletedID < finishID
+        }
+        return restored
+    }
+
+    /// The undelivered messages from before the reset point belong to the new run.
+    fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) -> ExecutionResult {
+        for (place, message) in restored.outbox.enumerated() {
+            guard let own = state.outbox.firstIndex(where: { $0.initiatedEventID == message.initiatedEventID }) else {
+                continue
+            }
+            restored.outbox[place] = state.outbox.remove(at: own)
+        }
+        didChangeOutbox()
+        state.resetRun = change.index
+        if change.rules.recordsDetails { state.resetRunID = restored.runID }
+        return .done
+    }
+
+    /// When the new run takes the place of this one, its parent continues to wait. Only the run that is reset spares its children.
+    fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
+    {
+        if self === base { for place in state.children.indices { state.children[place].parentClosePolicy = .abandon } }
+        let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
+        if state.firstRunID == base.state.firstRunID {
+            state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
+            didChangeOutbox()
+        }
+        return result
+    }
+
+    fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {
+        var failed = Temporal.WorkflowTaskFailedEventAttributes(
+            scheduledEventID: point.scheduledEventID, startedEventID: point.startedEventID ?? 0, cause: .resetWorkflow,
+            failure: Temporal.Failure(
+                message: reason, failureInfo: change.rules.recordsDetails ? .resetWorkflowFailureInfo([]) : nil
+            ).encoded(), identity: ExecutionMachine.identity,
+            baseRunID: base.state.runID,
+            newRunID: state.runID)
+        if point.startedEventID == nil {
+            failed.startedEventID = append(
+                .workflowTaskStartedEventAttributes(
+                    .init(scheduledEventID: point.scheduledEventID, identity: ExecutionMachine.identity)), change)
+        }
+        append(.workflowTaskFailedEventAttributes(failed), change)
+    }
+
+    /// What became of a message or a child from before the reset point. So the message is not sent again.
+    fileprivate func reapply(answer: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+        if let id = answer.answeredMessage, let place = state.outbox.firstIndex(where: { $0.initiatedEventID == id }) {
+            state.outbox.remove(at: place)
+        } else if answer.endedChild.flatMap(place(ofChild:)) == nil {
+            return
+        }
+        var activities: [Int64: Int64] = [:]
+        appendLinked(answer, &activities, change)
+    }
+
+    /// A signal, or an update, which is validated and carried out again.
+    fileprivate func reapply(input: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change) {
+        let bytes: [UInt8]
+        switch input {
+        case .workflowExecutionSignaledEventAttributes(let signal):
+            remember(signal: signal.requestID, change)
+            append(input, change, links: links)
+            return
+        case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
+        case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
+        default: return
+        }
+        guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
+            !knowsUpdate(updateID, change.rules)
+        else { return }
+        let eventID = append(
+            .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
+        state.updates.append(WorkflowUpdate(updateID: updateID, request: request, admittedEventID: eventID))
+    }
+}
+
+extension Temporal.ResetWorkflowExecutionRequest {
+    /// Whether the new run gets such an event from after the reset point.
+    func reapplies(_ event: Temporal.EventType) -> Bool {
+        guard resetReapplyType != .none else { return false }
+        switch event {
+        case .workflowExecutionSignaled: return !resetReapplyExcludeTypes.contains(.signal)
+        case .workflowExecutionUpdateAdmitted, .workflowExecutionUpdateAccepted:
+            return resetReapplyType != .signal && !resetReapplyExcludeTypes.contains(.update)
+        default: return false
+        }
+    }
+}

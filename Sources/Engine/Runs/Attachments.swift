@@ -1,0 +1,41 @@
+import RaftoralTemporalMessages
+
+// `on_conflict_options`: a start that finds its workflow running leaves its request id or its links in that run.
+extension Execution {
+    static let attachedRequestCountMax = 2_000
+
+    /// A repetition of such a start finds this run, also after its end.
+    public func hasAttached(_ requestID: String) -> Bool {
+        state.attachedRequests.contains { $0.requestID.isExactly(requestID) }
+    }
+
+    func attach(
+        _ start: Temporal.StartWorkflowExecutionRequest, _ options: Temporal.OnConflictOptions, _ change: inout Change
+    ) throws(ExecutionRejection) {
+        if isTaskProtected { throw .closing }
+        let requestID = options.attachRequestID ? start.requestID : ""
+        if !requestID.isEmpty {
+            guard state.attachedRequests.count < Self.attachedRequestCountMax else {
+                throw .precondition(
+                    "\(Self.attachedRequestCountMax) request ids are attached to workflow '\(request.workflowID)', which is all "
+                        + "that a run may have: start without attach_request_id, or let the workflow continue as new")
+            }
+            state.attachedRequests.append(AttachedRequest(requestID: requestID))
+        }
+        record(
+            [.workflowExecutionOptionsUpdatedEventAttributes(.init(attachedRequestID: requestID))],
+            links: options.attachLinks ? start.links : [], needsWorker: false, &change)
+    }
+}
+
+extension ExecutionState {
+    /// The event of an attachment has got its place in the history.
+    mutating func didAttach(_ requestID: String, eventID: Int64) {
+        guard !requestID.isEmpty else { return }
+        if let place = attachedRequests.lastIndex(where: { $0.requestID.isExactly(requestID) }) {
+            attachedRequests[place].eventID = eventID
+        } else {
+            attachedRequests.append(AttachedRequest(requestID: requestID, eventID: eventID))
+        }
+    }
+}

@@ -1,0 +1,294 @@
+import RaftoralBase
+import RaftoralModel
+import RaftoralTemporalMessages
+
+/// A run that SDK workers advance. Its rules stand in the other files of this module, one for each feature.
+public final class Execution {
+    public let id: RunID
+    /// A function inside a node executes it, and no worker.
+    public let isFunction: Bool
+    /// Without its activities and timers, which the next two have.
+    public internal(set) var state: ExecutionState
+    public internal(set) var activities: PendingList<PendingActivity>
+    public internal(set) var timers: PendingList<PendingTimer>
+    public internal(set) var history = EventLog()
+    /// Of all that it takes in memory and in a store, about.
+    private(set) var byteCount = 0
+    /// The run as the runtimes of nodes know it; nil when workers execute it. An ended one is without its records.
+    public internal(set) var function: WorkflowRun?
+    /// The owner under which the machine has it.
+    var knownOwner: RunOwner?
+    /// What the runtimes have to hear of.
+    var functionEffects: [Effect] = []
+    /// What begins in the same step in which this run has ended.
+    var successor: Successor?
+    /// The machine has taken note of its end.
+    var isCountedAsClosed = false
+    /// The deadline under which the machine has it.
+    var knownDeadline: Int64?
+    /// Events that a store has, or has been given.
+    var storedEventCount: Int64 = 0
+    /// Of the payloads of buffered events.
+    private(set) var bufferedByteCount = 0
+    /// Of what rarely changes.
+    private var requestByteCount = 0
+    /// Of the messages in the outbox.
+    private(set) var outboxByteCount = 0
+    /// Of `state.signalRequestIDs`; and the same ids, once there are many.
+    var signalIDByteCount = 0
+    var signalIndex: Set<UTF8Key>?
+    /// Attempts that waited for a worker and wait no more, until the machine has made effects of them.
+    var withdrawnActivities: [Int64] = []
+    lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: Self.namespace)
+
+    init(id: RunID, state: ExecutionState) {
+        self.id = id
+        self.state = state
+        isFunction = state.function != nil
+        activities = PendingList(state.activities)
+        timers = PendingList(state.timers)
+        self.state.activities = []
+        self.state.timers = []
+        for id in state.signalRequestIDs { signalIDByteCount += id.utf8.count }
+        didChangeOutbox()
+        requestByteCount = state.request.byteCount
+        for event in state.bufferedEvents { bufferedByteCount += event.attributes?.payloadByteCount ?? 0 }
+    }
+
+    /// As it is stored.
+    public var wholeState: ExecutionState {
+        var whole = state
+        if !activities.isEmpty { whole.activities = Array(activities) }
+        if !timers.isEmpty { whole.timers = Array(timers) }
+        return whole
+    }
+
+    public var request: Temporal.StartWorkflowExecutionRequest { state.request }
+    public var isRunning: Bool { state.status == .running }
+    public var execution: Temporal.WorkflowExecution {
+        Temporal.WorkflowExecution(workflowID: request.workflowID, runID: state.runID)
+    }
+
+    /// A worker has the workflow task: what happens meanwhile gets its place in the history when the task ends.
+    var isTaskOut: Bool { state.workflowTask?.startedIndex ?? 0 > 0 }
+
+    // MARK: - Events
+
+    /// Adds an event that does not wait for the end of a workflow task. Returns its id.
+    @discardableResult
+    func append(
+        _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change, userMetadata: [UInt8] = [],
+        links: [[UInt8]] = []
+    ) -> Int64 {
+        add(attributes, at: change.now, index: change.index, userMetadata: userMetadata, links: links)
+    }
+
+    /// Adds events of the outside world, at once or once the workflow task that is out has ended, and has a worker look at them.
+    func record(
+        _ events: [Temporal.HistoryEvent.Attributes], links: [[UInt8]] = [], needsWorker: Bool = true,
+        _ change: inout Change
+    ) {
+        if isTaskOut, !change.injectedBugs.appendsDuringTasks {
+            for attributes in events { buffer(attributes, links: links, change) }
+            if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
+            {
+                takeBackWorkflowTask(&change)
+            }
+            return
+        }
+        let isTransient = state.workflowTask?.isTransient == true
+        // The ids of a further attempt's events are taken by these.
+        if isTransient { state.workflowTask = nil }
+        var startedIDs: [Int64: Int64] = [:]
+        for attributes in events { appendLinked(attributes, &startedIDs, change, links: links) }
+        if isFunction, events.contains(where: \.isMessage) { cancelWaitTimers(change) }
+        if isTransient { state.nextAttempt = 1 }
+        if needsWorker || isTransient { scheduleWorkflowTask(&change) }
+    }
+
+    /// The event gets its place after the commands of the workflow task.
+    func buffer(_ attributes: Temporal.HistoryEvent.Attributes, links: [[UInt8]] = [], _ change: borrowing Change) {
+        state.bufferedEvents.append(
+            Temporal.HistoryEvent(
+                eventTime: Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType, links: links,
+                attributes: attributes))
+        bufferedByteCount += attributes.payloadByteCount
+    }
+
+    /// Gives the buffered events their places: those that end an activity or a child come behind the others. Returns whether there were any.
+    func flushBufferedEvents(_ change: borrowing Change) -> Bool {
+        let events = state.bufferedEvents
+        guard !events.isEmpty else { return false }
+        state.bufferedEvents = []
+        bufferedByteCount = 0
+        var startedIDs: [Int64: Int64] = [:]
+        for event in events where event.attributes?.isEnd == false { append(buffered: event, &startedIDs, change) }
+        for event in events where event.attributes?.isEnd == true { append(buffered: event, &startedIDs, change) }
+        return true
+    }
+
+    private func append(
+        buffered event: Temporal.HistoryEvent, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change
+    ) {
+        guard let attributes = event.attributes else { return }
+        appendLinked(attributes, &startedIDs, change, time: event.eventTime, links: event.links)
+    }
+
+    /// The end of an activity or a child names the event of its start, whose id is known only now.
+    func appendLinked(
+        _ attributes: Temporal.HistoryEvent.Attributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
+        time: Temporal.Timestamp? = nil, links: [[UInt8]] = []
+    ) {
+        var attributes = attributes
+        if let activity = attributes.endedActivity, let started = startedIDs[activity] {
+            attributes.setStartedEventID(started)
+        }
+        if let place = attributes.endedChild.flatMap(place(ofChild:)) {
+            attributes.setStartedEventID(state.children[place].startedEventID)
+            state.children.remove(at: place)
+        }
+        let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: change.index, links: links)
+        if case .workflowExecutionOptionsUpdatedEventAttributes(let options) = attributes {
+            state.didAttach(options.attachedRequestID, eventID: eventID)
+        }
+        if case .activityTaskStartedEventAttributes(let started) = attributes {
+            startedIDs[started.scheduledEventID] = eventID
+        }
+        if case .childWorkflowExecutionStartedEventAttributes(let started) = attributes,
+            let place = place(ofChild: started.initiatedEventID)
+        {
+            state.children[place].startedEventID = eventID
+            state.children[place].execution.runID = started.workflowExecution?.runID ?? ""
+        }
+    }
+
+    /// - Parameter index: of the log entry that brings the event.
+    func add(
+        _ attributes: Temporal.HistoryEvent.Attributes, at milliseconds: Int64, index: LogIndex,
+        userMetadata: [UInt8] = [], links: [[UInt8]] = []
+    ) -> Int64 {
+        var event = Temporal.HistoryEvent(
+            eventID: history.nextEventID, eventTime: Temporal.Timestamp(milliseconds: milliseconds),
+            eventType: attributes.eventType, userMetadata: userMetadata, links: links, attributes: attributes)
+        // SDKs that do not know the event pass over it.
+        if case .workflowExecutionOptionsUpdated = event.eventType { event.workerMayIgnore = true }
+        if isFunction { event.taskID = Int64(index.rawValue) }
+        history.append(event)
+        if isFunction { follow(event) }
+        return event.eventID
+    }
+
+    // MARK: - The end
+
+    /// The run is over; nothing of it is under way any more.
+    func close(
+        _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
+        links: [[UInt8]] = [], _ change: borrowing Change
+    ) {
+        append(attributes, change, links: links)
+        tellRelatives(attributes)
+        state.status = status
+        state.closedMilliseconds = change.now
+        state.closedIndex = change.index
+        state.eventCount = history.count
+        state.historyByteCount = Int64(history.bytes.count)
+        state.workflowTask = nil
+        if !activities.isEmpty {
+            for activity in activities { withdraw(activity) }
+            if change.rules.recordsDetails { state.abandonedActivities = Array(activities) }
+            activities = PendingList()
+        }
+        timers = PendingList()
+        // What has waited for room may be void now.
+        state.outboxMilliseconds = 0
+        state.children = []
+        state.bufferedEvents = []
+        bufferedByteCount = 0
+        for place in state.updates.indices { state.updates[place].request = nil }
+        keepSignalIDs(last: recentSignalCount(change))
+        state.expiresMilliseconds = 0
+    }
+
+    /// Ends the run from outside. A workflow task that is out ends with it.
+    func closeForcibly(
+        _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
+        links: [[UInt8]] = [], _ change: inout Change
+    ) {
+        if let task = state.workflowTask, task.startedIndex > 0 {
+            let ids = storeEvents(of: task, change)
+            append(
+                .workflowTaskFailedEventAttributes(
+                    Temporal.WorkflowTaskFailedEventAttributes(
+                        scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: .forceCloseCommand,
+                        identity: task.identity)),
+                change)
+            state.workflowTask = nil
+        }
+        _ = flushBufferedEvents(change)
+        close(status, attributes, links: links, change)
+    }
+
+    static let eventCountMax: Int64 = 51_200
+    static let historyByteCountMax = 50 << 20
+    /// Beyond these the workflow task that is out is taken back.
+    static let bufferedEventCountMax = 100
+    static let bufferedByteCountMax = 2 << 20
+
+    func endIfTooLong(_ change: inout Change) {
+        // Functions have limits for what they record. Only signals of other workflows can go far beyond them.
+        let isTooLong =
+            isFunction
+            ? history.bytes.count >= 2 * change.limits.historyByteCountPerRunMax
+            : history.count >= Self.eventCountMax || history.bytes.count >= Self.historyByteCountMax
+        guard isTooLong else { return }
+        let attributes = Temporal.WorkflowExecutionTerminatedEventAttributes(
+            reason: "Workflow history size / count exceeds limit.", identity: "history-service")
+        closeForcibly(.terminated, .workflowExecutionTerminatedEventAttributes(attributes), &change)
+    }
+
+    // MARK: - Figures
+
+    func didChangeRequest() { requestByteCount = request.byteCount }
+
+    func didChangeOutbox() { outboxByteCount = state.outbox.reduce(0) { $0 + $1.byteCount } }
+
+    /// The message leaves with this entry, or with one of the next.
+    func send(_ message: OutgoingMessage) {
+        state.outbox.append(message)
+        outboxByteCount += message.byteCount
+    }
+
+    func removeFirstMessage() {
+        outboxByteCount -= state.outbox.removeFirst().byteCount
+        (state.outboxMilliseconds, state.outboxWaitMilliseconds) = (0, 0)
+    }
+
+    /// Of what commands and reports of activities make grow outside the history.
+    var openByteCount: Int { activities.byteCount + timers.byteCount + outboxByteCount }
+
+    func refreshByteCount() {
+        var count = 600 + history.bytes.count + 8 * Int(history.count) + requestByteCount + openByteCount
+        count += state.bufferedEvents.count * 100 + bufferedByteCount
+        count += state.signalRequestIDs.count * 60 + state.children.count * 200
+        for place in state.updates.indices { count += 100 + (state.updates[place].request?.input.count ?? 0) }
+        // Only entries of level 7 add to these.
+        if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
+        count += state.attachedRequests.count * 100 + state.resetPoints.count * 200
+        for activity in state.abandonedActivities { count += activity.byteCount }
+        byteCount = count
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    var byteCount: Int {
+        let names = workflowID.utf8.count + (workflowType?.name.utf8.count ?? 0)
+        return names + input.count + header.count + listedByteCount + userMetadata.count
+    }
+
+    /// Of the memo and the search attributes, which lists show.
+    var listedByteCount: Int {
+        var count = 0
+        for (key, value) in memo?.fields ?? [:] { count += key.utf8.count + value.count }
+        return count + (searchAttributes?.byteCount ?? 0)
+    }
+}

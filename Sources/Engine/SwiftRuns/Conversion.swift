@@ -1,0 +1,116 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+/// The engine's one hook for the runs of release 0.1.0, which the module Legacy keeps until they are converted.
+public protocol FormerRuns: AnyObject {
+    var runCount: Int { get }
+    var byteCount: Int { get }
+    /// True until the first conversion: new Swift runs still begin in the former format.
+    var takesStarts: Bool { get }
+    func runningRun(workflowID: String) -> RunID?
+    /// Nil: the engine applies the command.
+    func apply(
+        _ command: Command, _ context: ApplyContext, in engine: ExecutionMachine
+    ) throws(CommandRejection) -> CommandResult?
+    func evictEndedRuns(in engine: ExecutionMachine)
+    /// Removes and returns up to `limit` runs, which the engine converts.
+    func handOver(limit: Int, in engine: ExecutionMachine) -> [WorkflowRun]
+    /// Fills the empty engine from the data of a snapshot file.
+    func restore(snapshotFile: [UInt8], in engine: ExecutionMachine) throws(MalformedBytes)
+}
+
+extension ExecutionMachine {
+    /// Makes a history for each run from its checkpoints.
+    func convertRuns(_ count: Int, _ context: ApplyContext) -> [ExecutionEffect] {
+        let given = formerRuns?.handOver(limit: count, in: self) ?? []
+        var change = makeChange(context)
+        for function in given {
+            let run = Execution(function, runID: change.makeRunID("\(function.id)"))
+            insert(run)
+            if !run.isRunning { countAsClosed(run) }
+            didChange(run, &change)
+        }
+        evictEndedRuns(&change)
+        return change.effects
+    }
+}
+
+extension Execution {
+    /// An ended run that only the store has. Each node converts it by itself, so its id follows from the run alone.
+    public convenience init(converting function: WorkflowRun) {
+        var hash = StableHash(seed: function.id.index.rawValue)
+        hash.add(function.workflowID)
+        var random = SeededRandom(seed: hash.value)
+        self.init(function, runID: UUIDText.make(milliseconds: function.startedMilliseconds, &random))
+    }
+
+    fileprivate convenience init(_ function: WorkflowRun, runID: String) {
+        self.init(
+            id: function.id,
+            state: ExecutionState(
+                runID: runID,
+                request: Temporal.StartWorkflowExecutionRequest(
+                    workflowID: function.workflowID, workflowType: Temporal.WorkflowType(name: function.type),
+                    taskQueue: Temporal.TaskQueue(name: Self.functionQueue, kind: .normal),
+                    requestID: function.requestID),
+                status: .running, startedMilliseconds: function.startedMilliseconds, firstRunID: runID, attempt: 1,
+                executionMilliseconds: function.startedMilliseconds, function: FunctionState(function)))
+        // When a timer was started that has fired is not known any more.
+        for place in function.records.indices where function.records[place].kind == .timer {
+            let record = function.records[place]
+            if !record.isPending { function.records[place].fireAtMilliseconds = record.timeMilliseconds }
+        }
+        var start = request
+        start.input = function.input.list
+        _ = add(
+            .workflowExecutionStartedEventAttributes(startAttributes(start, Rules(level: 0))),
+            at: function.startedMilliseconds,
+            index: id.index)
+        for record in function.records.ordered(by: { ($0.index, $0.position) < ($1.index, $1.position) }) {
+            history.append(record)
+            guard record.kind == .timer else { continue }
+            let started = history.count
+            if record.isPending, function.status == .running {
+                timers.append(
+                    PendingTimer(
+                        timerID: record.eventID, startedEventID: started, fireMilliseconds: record.fireAtMilliseconds))
+            } else if !record.isPending {
+                let fired = Temporal.TimerFiredEventAttributes(timerID: record.eventID, startedEventID: started)
+                _ = add(.timerFiredEventAttributes(fired), at: record.timeMilliseconds, index: record.index)
+            }
+        }
+        if function.status.isEnded { end(as: function) }
+        // As a node has it that reads the run from its store.
+        followHistory()
+        functionEffects = []
+        refreshByteCount()
+    }
+
+    private func end(as function: WorkflowRun) {
+        let failure = FunctionFailure(message: function.failure, error: nil)
+        let (status, attributes): (Temporal.WorkflowExecutionStatus, Temporal.HistoryEvent.Attributes) =
+            switch function.status {
+            case .running, .completed:
+                (.completed, .workflowExecutionCompletedEventAttributes(.init(result: function.result?.list ?? [])))
+            case .failed: (.failed, .workflowExecutionFailedEventAttributes(.init(failure: failure.encoded())))
+            case .timedOut: (.timedOut, .workflowExecutionTimedOutEventAttributes(.init()))
+            case .terminated:
+                (.terminated, .workflowExecutionTerminatedEventAttributes(.init(reason: function.failure)))
+            case .cancelled:
+                (
+                    .canceled,
+                    .workflowExecutionCanceledEventAttributes(
+                        .init(details: Payload(encoding: "", data: Array(function.failure.utf8)).list))
+                )
+            }
+        _ = add(attributes, at: function.endedMilliseconds, index: function.endedIndex)
+        if status == .timedOut { state.function?.timeoutReason = function.failure }
+        state.status = status
+        state.closedMilliseconds = function.endedMilliseconds
+        state.closedIndex = function.endedIndex
+        state.eventCount = history.count
+        state.historyByteCount = Int64(history.bytes.count)
+    }
+}

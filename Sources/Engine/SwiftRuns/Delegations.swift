@@ -1,0 +1,142 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+// What functions inside nodes have others do: activities of SDK workers, and children.
+extension ExecutionMachine {
+    func begin(
+        _ delegation: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
+    ) throws(CommandRejection) -> CommandResult {
+        let record = HistoryEvent(
+            position: delegation.position, kind: delegation.workflowID.isEmpty ? .activity : .child,
+            key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
+            timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
+        if try function.known(record) != nil { return .alreadyRecorded }
+        if delegation.taskQueue.isEmpty { throw .invalid("the task queue of \"\(delegation.key)\" is empty") }
+        try check(record, of: run, function, &change)
+        try change.limits.require(payload: delegation.input)
+        if record.kind == .child, !rules.recoversWhenFull {
+            try change.limits.require(.runningCount, runningCount + 1, max: change.limits.runningCountMax)
+        }
+        let command = Temporal.Command(delegation, named: record.eventID)
+        if let problem = run.problem(in: [command], change) { throw .invalid(problem.reason) }
+        update(run, &change) { run, change in
+            var outcome = CommandOutcome()
+            run.apply(command, 0, &outcome, &change)
+            if delegation.version > 0 {
+                let child = FunctionState(
+                    version: delegation.version, owner: function.owner, ownerIncarnation: function.ownerIncarnation,
+                    epoch: 1, trace: function.trace?.description ?? "")
+                run.nameFunctions([ChildFunction(type: delegation.type, state: child)])
+            }
+            run.functionEffects.append(.waiting(run.id))
+            return .done
+        }
+        return .recorded
+    }
+}
+
+extension Temporal.Command {
+    /// - Parameter id: by which the events of the activity or child are found again.
+    fileprivate init(_ delegation: Command.Delegation, named id: String) {
+        let queue = Temporal.TaskQueue(name: delegation.taskQueue, kind: .normal)
+        let input = delegation.input?.list ?? []
+        guard delegation.workflowID.isEmpty else {
+            self.init(
+                commandType: .startChildWorkflowExecution,
+                attributes: .startChildWorkflowExecutionCommandAttributes(
+                    .init(
+                        workflowID: delegation.workflowID, workflowType: .init(name: delegation.type), taskQueue: queue,
+                        input: input, control: id)))
+            return
+        }
+        func duration(_ milliseconds: UInt64) -> Temporal.Duration {
+            .init(milliseconds: Int64(clamping: milliseconds))
+        }
+        self.init(
+            commandType: .scheduleActivityTask,
+            attributes: .scheduleActivityTaskCommandAttributes(
+                .init(
+                    activityID: id, activityType: .init(name: delegation.type), taskQueue: queue, input: input,
+                    scheduleToCloseTimeout: duration(delegation.totalMilliseconds),
+                    startToCloseTimeout: duration(delegation.attemptMilliseconds),
+                    heartbeatTimeout: duration(delegation.heartbeatMilliseconds),
+                    retryPolicy: .init(
+                        initialInterval: duration(delegation.initialBackoffMilliseconds),
+                        backoffCoefficient: delegation.backoffFactor,
+                        maximumInterval: duration(delegation.backoffMillisecondsMax),
+                        maximumAttempts: Int32(clamping: delegation.attemptCountMax)))))
+    }
+}
+
+extension Execution {
+    /// The function's place that waits for this end.
+    func position(of end: DelegationEnd) -> UInt32? {
+        switch history.event(end.startEventID)?.attributes {
+        case .activityTaskScheduledEventAttributes(let activity): HistoryEvent.position(of: activity.activityID)
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child): HistoryEvent.position(of: child.control)
+        default: nil
+        }
+    }
+}
+
+/// How an activity or a child ended.
+struct DelegationEnd {
+    /// The event that scheduled the activity or asked for the child.
+    let startEventID: Int64
+    private(set) var value: Payload?
+    private(set) var failure = ""
+
+    /// Nil for all other events.
+    init?(_ attributes: Temporal.HistoryEvent.Attributes?) {
+        guard let attributes, let start = attributes.endedActivity ?? attributes.endedChild else { return nil }
+        startEventID = start
+        switch attributes {
+        case .activityTaskCompletedEventAttributes(let end): value = Payload(list: end.result) ?? .null
+        case .childWorkflowExecutionCompletedEventAttributes(let end): value = Payload(list: end.result) ?? .null
+        case .activityTaskFailedEventAttributes(let end): fail(end.failure)
+        case .activityTaskTimedOutEventAttributes(let end): fail(end.failure)
+        case .childWorkflowExecutionFailedEventAttributes(let end): fail(end.failure)
+        case .activityTaskCanceledEventAttributes, .childWorkflowExecutionCanceledEventAttributes:
+            failure = "it was cancelled"
+        case .childWorkflowExecutionTimedOutEventAttributes: failure = "its time is over"
+        case .childWorkflowExecutionTerminatedEventAttributes: failure = "it was terminated"
+        case .startChildWorkflowExecutionFailedEventAttributes(let end):
+            failure =
+                end.cause == .workflowAlreadyExists
+                ? "a workflow with the id '\(end.workflowID)' runs already" : "it could not be started"
+        default: return nil
+        }
+    }
+
+    private mutating func fail(_ encoded: [UInt8]) {
+        let failure = FunctionFailure(encoded)
+        self.failure = failure.message.isEmpty ? "unknown" : failure.message
+        value = failure.error
+    }
+}
+
+/// `temporal.api.failure.v1.Failure` as functions have it: a text, and the error itself where its type is known.
+struct FunctionFailure {
+    var message: String
+    var error: Payload?
+
+    init(message: String, error: Payload?) {
+        self.message = message
+        self.error = error
+    }
+
+    init(_ encoded: [UInt8]) {
+        let failure = Temporal.Failure(reading: encoded)
+        message = failure?.message ?? ""
+        if case .applicationFailureInfo(let info)? = failure?.failureInfo { error = Payload(list: info.details) }
+    }
+
+    func encoded() -> [UInt8] {
+        Temporal.Failure(
+            message: message, source: "Swift",
+            failureInfo: .applicationFailureInfo(Temporal.ApplicationFailureInfo(details: error?.list ?? []))
+        ).encoded()
+    }
+}

@@ -1,0 +1,175 @@
+import RaftoralBase
+import RaftoralModel
+import RaftoralTemporalMessages
+
+// What functions inside nodes have recorded, as events of the public contract. A step, a side effect, a value of a variable, a wait
+// for a signal or an update and the answer to an update are markers, named `KIND/KEY`. A durable wait is a timer, named
+// `POSITION-EPOCH/KEY`, as activities and children of functions are; the timer of a wait for a signal or an update has `within/` before
+// that. An event's task id is the log entry that brought it.
+
+extension Payload {
+    /// `temporal.api.common.v1.Payloads` with this one alone.
+    package var list: [UInt8] {
+        var list: [UInt8] = []
+        ReverseWriter.append(to: &list, byteCountMax: byteCountMax) { write(to: &$0) }
+        return list
+    }
+
+    fileprivate var byteCountMax: Int { 60 + encoding.utf8.count + data.count }
+
+    fileprivate func write(to list: inout ReverseWriter) {
+        list.field(1) { payload in
+            payload.field(2) { $0.write(data) }
+            if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
+            payload.field(1) { entry in
+                entry.field(2) { $0.write(encoding) }
+                entry.field(1) { $0.write(literal: "encoding") }
+            }
+        }
+    }
+
+    /// The first one; nil when there is none.
+    package init?(list: [UInt8]) {
+        guard let first = (try? Temporal.Payloads(decoding: list))?.payloads.first else { return nil }
+        let encoding = String(decoding: first.metadata["encoding"] ?? [], as: UTF8.self)
+        // As SDKs write that there is no value.
+        self = encoding == "binary/null" ? .null : Payload(encoding: encoding, data: first.data)
+    }
+}
+
+extension HistoryEvent {
+    /// Adds the event that says it; of a timer, that of its start.
+    func append(to history: inout [UInt8], eventID: Int64) {
+        let byteCountMax = 400 + key.utf8.count + failure.utf8.count + (value?.byteCountMax ?? 0)
+        ReverseWriter.append(to: &history, byteCountMax: byteCountMax) { history in
+            history.field(1) { event in
+                if kind == .timer { event.field(20, writeTimer) } else { event.field(25, writeMarker) }
+                event.number(5, index.rawValue)
+                let type: Temporal.EventType = kind == .timer ? .timerStarted : .markerRecorded
+                event.number(3, UInt64(type.rawValue))
+                event.field(2) { time in
+                    let stamp = Temporal.Timestamp(milliseconds: timeMilliseconds)
+                    time.number(2, UInt64(stamp.nanos))
+                    time.number(1, UInt64(bitPattern: stamp.seconds))
+                }
+                event.number(1, UInt64(eventID))
+            }
+        }
+    }
+
+    private func writeTimer(to timer: inout ReverseWriter) {
+        let duration = Temporal.Duration(milliseconds: max(0, fireAtMilliseconds - timeMilliseconds))
+        timer.field(2) { time in
+            time.number(2, UInt64(duration.nanos))
+            time.number(1, UInt64(duration.seconds))
+        }
+        timer.field(1) { $0.write(eventID) }
+    }
+
+    private func writeMarker(to marker: inout ReverseWriter) {
+        if let value {
+            marker.field(2) { entry in
+                entry.field(2) { value.write(to: &$0) }
+                entry.field(1) { $0.write(literal: "result") }
+            }
+        }
+        if !failure.isEmpty { marker.field(5) { $0.field(1) { $0.write(failure) } } }
+        marker.field(2) { entry in
+            entry.field(2) { list in
+                list.field(1) { payload in
+                    payload.field(2, writePlace)
+                    payload.writeJSONMetadata()
+                }
+            }
+            entry.field(1) { $0.write(literal: "place") }
+        }
+        marker.field(1) { name in
+            name.write(key)
+            name.write(literal: "/")
+            name.write(kind.description)
+        }
+    }
+
+    private func writePlace(to json: inout ReverseWriter) {
+        json.write(literal: "}")
+        json.write(digitsOf: UInt64(attempt))
+        json.write(literal: ",\"attempt\":")
+        json.write(digitsOf: epoch.rawValue)
+        json.write(literal: ",\"epoch\":")
+        json.write(digitsOf: UInt64(position))
+        json.write(literal: "{\"position\":")
+    }
+
+    /// Names a timer, an activity or a child.
+    var eventID: String { "\(position)-\(epoch)/\(key)" }
+
+    /// Nil when the event is neither a marker nor the start of a timer of a function.
+    init?(_ event: Temporal.HistoryEvent) {
+        let index = LogIndex(UInt64(event.taskID))
+        let time = event.eventTime?.milliseconds ?? 0
+        switch event.attributes {
+        case .markerRecordedEventAttributes(let marker):
+            let name = marker.markerName.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+            guard name.count == 2, let kind = HistoryEventKind.allCases.first(where: { $0.description == name[0] }),
+                let place = marker.details["place"].flatMap(Payload.init(list:))
+            else { return nil }
+            let numbers = Self.numbers(in: place.data)
+            guard numbers.count == 3 else { return nil }
+            self.init(
+                position: UInt32(clamping: numbers[0]), kind: kind, key: String(name[1]),
+                value: marker.details["result"].flatMap(Payload.init(list:)),
+                failure: marker.failure.isEmpty ? "" : (try? Temporal.Failure(decoding: marker.failure))?.message ?? "",
+                attempt: UInt32(clamping: numbers[2]), epoch: Epoch(numbers[1]), index: index, timeMilliseconds: time,
+                fireAtMilliseconds: 0, isPending: kind.isMessage)
+        case .timerStartedEventAttributes(let timer):
+            self.init(.timer, named: timer.timerID, index, time)
+            fireAtMilliseconds = time + timer.startToFireTimeout.milliseconds
+        case .activityTaskScheduledEventAttributes(let activity):
+            self.init(.activity, named: activity.activityID, index, time)
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
+            self.init(.child, named: child.control, index, time)
+        default: return nil
+        }
+    }
+
+    /// What the function waits for. Nil when the name is not one that `eventID` gives.
+    private init?(_ kind: HistoryEventKind, named id: String, _ index: LogIndex, _ milliseconds: Int64) {
+        let parts = id.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+        let numbers = Self.numbers(in: Array((parts.first ?? "").utf8))
+        guard parts.count == 2, numbers.count == 2 else { return nil }
+        self.init(
+            position: UInt32(clamping: numbers[0]), kind: kind, key: String(parts[1]), value: nil, failure: "",
+            attempt: 1, epoch: Epoch(numbers[1]), index: index, timeMilliseconds: milliseconds, fireAtMilliseconds: 0,
+            isPending: true)
+    }
+
+    private static let waitPrefix = "within/"
+
+    /// Names the timer of a wait for a signal.
+    var waitTimerID: String { Self.waitPrefix + eventID }
+
+    /// Where in the function the timer, activity or child is. Nil when it is none of a function.
+    static func position(of eventID: String) -> UInt32? {
+        let id =
+            eventID.utf8.starts(with: waitPrefix.utf8)
+            ? eventID.utf8.dropFirst(waitPrefix.utf8.count) : eventID.utf8[...]
+        return numbers(in: Array(id.prefix { $0 != UInt8(ascii: "/") })).first.map { UInt32(clamping: $0) }
+    }
+
+    /// Whole numbers, whatever stands between them.
+    private static func numbers(in text: [UInt8]) -> [UInt64] {
+        text.split { !(UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }.compactMap {
+            UInt64(String(decoding: $0, as: UTF8.self))
+        }
+    }
+}
+
+extension ReverseWriter {
+    /// The metadata of a payload whose encoding is `json/plain`.
+    fileprivate mutating func writeJSONMetadata() {
+        field(1) { entry in
+            entry.field(2) { $0.write(literal: "json/plain") }
+            entry.field(1) { $0.write(literal: "encoding") }
+        }
+    }
+}

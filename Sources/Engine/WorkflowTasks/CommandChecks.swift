@@ -1,0 +1,188 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// A command that the server refuses. The whole workflow task fails with it.
+struct CommandProblem {
+    let cause: Temporal.WorkflowTaskFailedCause
+    let reason: String
+}
+
+/// The ids of a run's open activities or timers as the commands of one task would leave them.
+struct OpenIDs<Element: Pending> {
+    private let open: PendingList<Element>
+    private let rules: Rules
+    /// True: a command has added it. False: one has removed it.
+    private var changed: [Key: Bool] = [:]
+    private(set) var count: Int
+
+    private enum Key: Hashable {
+        case bytes(UTF8Key)
+        case text(String)
+    }
+
+    init(_ open: PendingList<Element>, _ rules: Rules) {
+        self.open = open
+        self.rules = rules
+        count = open.count
+    }
+
+    private func key(_ id: String) -> Key { rules.comparesBytes ? .bytes(UTF8Key(id)) : .text(id) }
+
+    func contains(_ id: String) -> Bool { changed[key(id)] ?? (open.place(of: id, rules) != nil) }
+
+    func wasChanged(_ id: String) -> Bool { changed[key(id)] != nil }
+
+    mutating func set(_ id: String, isOpen: Bool) {
+        if isOpen { count += 1 } else if contains(id) { count -= 1 }
+        changed[key(id)] = isOpen
+    }
+}
+
+// Whether the commands of a workflow task can be carried out. Nothing is changed before all are known to be right.
+extension Execution {
+    static let openTimerCountMax = 10_000
+    /// Of what a run keeps for its open activities, timers and messages. Commands and heartbeats beyond it are refused. Failures of
+    /// attempts may add 4 KiB for each activity.
+    static let openByteCountMax = 16 << 20
+
+    /// The first command that cannot be carried out.
+    func problem(in commands: [Temporal.Command], _ change: borrowing Change) -> CommandProblem? {
+        let rules = change.rules
+        var timers = OpenIDs(self.timers, rules)
+        var activities = OpenIDs(self.activities, rules)
+        var childCount = state.children.count
+        var messageCount = state.outbox.count
+        var addedByteCount = 0
+        for (position, command) in commands.enumerated() {
+            if command.isClosing, position < commands.count - 1 {
+                return CommandProblem(
+                    cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
+            }
+            // Swift workflows have limits of their own.
+            if !isFunction, let problem = Validation.command(command) ?? boundProblem(in: command, change) {
+                return problem
+            }
+            switch command.attributes {
+            case .scheduleActivityTaskCommandAttributes(let activity):
+                if let problem = problem(in: activity, among: activities) { return problem }
+                activities.set(activity.activityID, isOpen: true)
+                addedByteCount += activity.optionByteCount
+            case .startTimerCommandAttributes(let timer):
+                guard !timer.timerID.isEmpty, timer.startToFireTimeout != nil else {
+                    return CommandProblem(cause: .badStartTimerAttributes, reason: "the timer has no id or no time")
+                }
+                guard timers.count < Self.openTimerCountMax else {
+                    return CommandProblem(
+                        cause: .badStartTimerAttributes,
+                        reason: "\(timers.count) timers are open; at most \(Self.openTimerCountMax) may be")
+                }
+                // One that has fired unseen may still be cancelled, so its id is taken.
+                let isUnseen =
+                    rules.comparesBytes && !timers.wasChanged(timer.timerID) && hasFired(timer.timerID, rules)
+                guard !timers.contains(timer.timerID), !isUnseen else {
+                    return CommandProblem(
+                        cause: .startTimerDuplicateID, reason: "the workflow has a timer '\(timer.timerID)' already")
+                }
+                timers.set(timer.timerID, isOpen: true)
+            case .cancelTimerCommandAttributes(let cancel):
+                guard timers.contains(cancel.timerID) || hasFired(cancel.timerID, rules) else {
+                    return CommandProblem(
+                        cause: .badCancelTimerAttributes, reason: "the workflow has no timer '\(cancel.timerID)'")
+                }
+                timers.set(cancel.timerID, isOpen: false)
+            case .requestCancelActivityTaskCommandAttributes(let cancel):
+                guard isCancellable(cancel.scheduledEventID, schedulesMore: activities.count > 0) else {
+                    return CommandProblem(
+                        cause: .badRequestCancelActivityAttributes,
+                        reason: "the workflow has no activity with event \(cancel.scheduledEventID)")
+                }
+            case .startChildWorkflowExecutionCommandAttributes(let child):
+                if let problem = problem(in: child, openCount: childCount) { return problem }
+                childCount += 1
+                addedByteCount += child.request.byteCount
+            case .signalExternalWorkflowExecutionCommandAttributes(let signal):
+                if let problem = problem(in: signal, openCount: messageCount) { return problem }
+                messageCount += 1
+                addedByteCount += signal.input.count + signal.header.count
+            case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
+                if let problem = problem(in: cancel, openCount: messageCount) { return problem }
+                messageCount += 1
+            case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
+                return CommandProblem(cause: .badRecordMarkerAttributes, reason: "the marker has no name")
+            case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:
+                return CommandProblem(
+                    cause: .badFailWorkflowExecutionAttributes, reason: "the command has no failure")
+            case nil:
+                return CommandProblem(
+                    cause: .featureDisabled, reason: "commands of type \(command.commandType) are not supported yet")
+            default: break
+            }
+        }
+        guard hasRoom(for: addedByteCount, change) else {
+            return CommandProblem(
+                cause: .payloadsTooLarge,
+                reason:
+                    "the open activities and messages of the workflow would take \(openByteCount + addedByteCount) bytes; "
+                    + "at most \(Self.openByteCountMax) are allowed: wait for some of them first")
+        }
+        return problem(inUpsertsOf: commands, rules)
+    }
+
+    /// A run from an earlier release may be beyond the limit already, and continues as long as it does not grow.
+    func hasRoom(for byteCount: Int, _ change: borrowing Change) -> Bool {
+        byteCount <= 0 || !change.rules.boundsState || openByteCount + byteCount <= Self.openByteCountMax
+    }
+
+    private func boundProblem(in command: Temporal.Command, _ change: borrowing Change) -> CommandProblem? {
+        if change.rules.boundsState, let problem = Validation.bounds(of: command) { return problem }
+        guard change.rules.checksSearchAttributes else { return nil }
+        let attributes: Temporal.SearchAttributes? =
+            switch command.attributes {
+            case .upsertWorkflowSearchAttributesCommandAttributes(let upsert): upsert.searchAttributes
+            case .startChildWorkflowExecutionCommandAttributes(let child): child.searchAttributes
+            case .continueAsNewWorkflowExecutionCommandAttributes(let next): next.searchAttributes
+            default: nil
+            }
+        return attributes?.problem(change.attributeTypes, present: request.searchAttributes).map {
+            CommandProblem(cause: .badSearchAttributes, reason: $0)
+        }
+    }
+
+    /// The memo and the search attributes must not grow beyond what a list can show.
+    private func problem(inUpsertsOf commands: [Temporal.Command], _ rules: Rules) -> CommandProblem? {
+        var after: Temporal.StartWorkflowExecutionRequest?
+        for command in commands {
+            switch command.attributes {
+            case .upsertWorkflowSearchAttributesCommandAttributes(let upsert):
+                if after == nil { after = request }
+                after?.merge(upsert.searchAttributes?.indexedFields ?? [:])
+            case .modifyWorkflowPropertiesCommandAttributes(let modify):
+                if after == nil { after = request }
+                after?.merge(memo: modify.upsertedMemo?.fields ?? [:])
+            default: continue
+            }
+        }
+        guard let after else { return nil }
+        if rules.checksSearchAttributes,
+            let reason = after.searchAttributes?.sizeProblem(present: request.searchAttributes)
+        {
+            return CommandProblem(cause: .badSearchAttributes, reason: reason)
+        }
+        return Validation.payload(after.listedByteCount, "Memo").map {
+            CommandProblem(cause: .badModifyWorkflowPropertiesAttributes, reason: $0)
+        }
+    }
+
+    /// While the task was out.
+    private func hasFired(_ timerID: String, _ rules: Rules) -> Bool {
+        state.bufferedEvents.contains { $0.attributes?.firedTimerID.map { rules.isSame($0, timerID) } ?? false }
+    }
+
+    /// One that is under way, or whose end the worker has not seen yet.
+    private func isCancellable(_ scheduledEventID: Int64, schedulesMore: Bool) -> Bool {
+        activities.place(ofEvent: scheduledEventID) != nil
+            || state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
+            // Scheduled by the same completion: its id is known by counting.
+            || schedulesMore && scheduledEventID > history.count
+    }
+}

@@ -1,0 +1,134 @@
+import RaftoralTemporalMessages
+
+// Workflow tasks that fail or time out, and what keeps the next attempt from failing for the same reason.
+extension Execution {
+    /// After so many tasks in a row were taken back for the events that came meanwhile, the next one is protected.
+    static let spoiltTaskCountMax: Int32 = 3
+
+    /// While it is out, no signal is accepted. Senders repeat their calls, and other workflows wait.
+    var isTaskProtected: Bool { state.spoiltTaskCount >= Self.spoiltTaskCountMax && isTaskOut }
+
+    func failWorkflowTask(
+        _ failure: ExecutionCommand.FailWorkflowTask, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let task = try workflowTask(failure.token)
+        let cause = failure.request.cause
+        let isTooLarge = [.grpcMessageTooLarge, .payloadsTooLarge, .requestTooLarge].contains(cause)
+        // Code that fails may be mended by the next attempt, or by the next worker.
+        let mayPass = [.unspecified, .workflowWorkerUnhandledFailure, .nonDeterministicError].contains(cause)
+        let hadQueries = isTooLarge && failQueries(&change)
+        let hadUpdates = !hadQueries && (!mayPass || countFailure(of: task, change)) && abortUpdates(of: task, &change)
+        if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates {
+            return terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
+        }
+        fail(task, cause, failure.request.failure, identity: failure.request.identity, &change)
+        return .done
+    }
+
+    /// The server cannot carry out the commands.
+    func refuse(
+        _ task: PendingWorkflowTask, _ problem: CommandProblem, identity: String, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let reason = change.rules.recordsDetails ? "\(problem.cause.name): \(problem.reason)" : problem.reason
+        // A worker that does the same again is left to its timeout, which grows.
+        if !abortUpdates(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
+        fail(task, problem.cause, serverFailure(reason), identity: identity, &change)
+        return .refused(.invalid(reason))
+    }
+
+    /// The worker would end the run without having seen all of its events.
+    func refuseEnd(_ task: PendingWorkflowTask, identity: String, _ change: inout Change) -> ExecutionResult {
+        spoilTask(count: Self.spoiltTaskCountMax, change)
+        fail(task, .unhandledCommand, serverFailure("UnhandledCommand"), identity: identity, &change)
+        return .refused(.invalid("UnhandledCommand"))
+    }
+
+    /// More events have come than can wait for the end of the task.
+    func takeBackWorkflowTask(_ change: inout Change) {
+        guard let task = state.workflowTask else { return }
+        spoilTask(count: 1, change)
+        let failure = serverFailure("too many events came while the task was out")
+        fail(task, .forceCloseCommand, failure, identity: task.identity, &change)
+    }
+
+    private func spoilTask(count: Int32, _ change: borrowing Change) {
+        guard change.rules.protectsTasks, !change.injectedBugs.neverProtectsTasks else { return }
+        state.spoiltTaskCount = min(state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
+    }
+
+    private func serverFailure(_ message: String) -> [UInt8] {
+        Temporal.Failure(
+            message: message, source: "Server", failureInfo: .serverFailureInfo(Temporal.ServerFailureInfo())
+        ).encoded()
+    }
+
+    private func fail(
+        _ task: PendingWorkflowTask, _ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8], identity: String,
+        _ change: inout Change
+    ) {
+        endInVain(task, &change) { ids in
+            .workflowTaskFailedEventAttributes(
+                Temporal.WorkflowTaskFailedEventAttributes(
+                    scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
+                    identity: identity))
+        }
+    }
+
+    func timeOutWorkflowTask(_ change: inout Change) {
+        guard let task = state.workflowTask else { return }
+        // Workers report only their first failures.
+        if countFailure(of: task, change) { _ = abortUpdates(of: task, &change) }
+        endInVain(task, &change) { ids in
+            .workflowTaskTimedOutEventAttributes(
+                Temporal.WorkflowTaskTimedOutEventAttributes(
+                    scheduledEventID: ids.scheduled, startedEventID: ids.started, timeoutType: .startToClose))
+        }
+    }
+
+    /// Further attempts leave nothing in the history, so that their number has no bound.
+    private func endInVain(
+        _ task: PendingWorkflowTask, _ change: inout Change,
+        _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
+    ) {
+        // Signals are not what spoils these attempts, and one of them may be the remedy.
+        if isTaskFailing { state.spoiltTaskCount = 0 }
+        if task.attempt == 1 { append(event(storeEvents(of: task, change)), change) }
+        state.workflowTask = nil
+        state.firstTaskMilliseconds = 0
+        // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
+        if state.sticky != nil { state.sticky = nil } else { state.nextAttempt = task.attempt + 1 }
+        if flushBufferedEvents(change) { state.nextAttempt = 1 }
+        scheduleWorkflowTask(&change, originalMilliseconds: task.originalScheduledMilliseconds)
+    }
+}
+
+extension Temporal.WorkflowTaskFailedCause {
+    /// As Temporal's server writes it before the reason: `BadStartTimerAttributes`. It is stored, so it does not come from reflection.
+    fileprivate var name: String {
+        switch self {
+        case .unhandledCommand: "UnhandledCommand"
+        case .badScheduleActivityAttributes: "BadScheduleActivityAttributes"
+        case .badRequestCancelActivityAttributes: "BadRequestCancelActivityAttributes"
+        case .badStartTimerAttributes: "BadStartTimerAttributes"
+        case .badCancelTimerAttributes: "BadCancelTimerAttributes"
+        case .badRecordMarkerAttributes: "BadRecordMarkerAttributes"
+        case .badCompleteWorkflowExecutionAttributes: "BadCompleteWorkflowExecutionAttributes"
+        case .badFailWorkflowExecutionAttributes: "BadFailWorkflowExecutionAttributes"
+        case .badRequestCancelExternalWorkflowExecutionAttributes: "BadRequestCancelExternalWorkflowExecutionAttributes"
+        case .badContinueAsNewAttributes: "BadContinueAsNewAttributes"
+        case .badSignalWorkflowExecutionAttributes: "BadSignalWorkflowExecutionAttributes"
+        case .badStartChildExecutionAttributes: "BadStartChildExecutionAttributes"
+        case .badSearchAttributes: "BadSearchAttributes"
+        case .badModifyWorkflowPropertiesAttributes: "BadModifyWorkflowPropertiesAttributes"
+        case .badUpdateWorkflowExecutionMessage: "BadUpdateWorkflowExecutionMessage"
+        case .startTimerDuplicateID: "StartTimerDuplicateId"
+        case .scheduleActivityDuplicateID: "ScheduleActivityDuplicateId"
+        case .pendingChildWorkflowsLimitExceeded: "PendingChildWorkflowsLimitExceeded"
+        case .pendingActivitiesLimitExceeded: "PendingActivitiesLimitExceeded"
+        case .pendingSignalsLimitExceeded: "PendingSignalsLimitExceeded"
+        case .pendingRequestCancelLimitExceeded: "PendingRequestCancelLimitExceeded"
+        case .payloadsTooLarge: "PayloadsTooLarge"
+        default: "FeatureDisabled"
+        }
+    }
+}

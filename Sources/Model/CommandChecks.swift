@@ -1,0 +1,57 @@
+import RaftoralBase
+import RaftoralMessages
+
+// What commands are refused for because of their content, wherever the runs are kept.
+extension WorkflowLimits {
+    package func require(
+        _ limit: CommandRejection.Limit, _ value: Int, max: Int
+    ) throws(CommandRejection) {
+        if value > max { throw .limitExceeded(limit, value: value, max: max) }
+    }
+
+    func require(identifier: String, _ name: String) throws(CommandRejection) {
+        if identifier.isEmpty { throw .invalid("the \(name) is empty") }
+        try require(.identifierByteCount, identifier.utf8.count, max: identifierByteCountMax)
+    }
+
+    package func require(payload: Payload?) throws(CommandRejection) {
+        guard let payload else { return }
+        try require(.identifierByteCount, payload.encoding.utf8.count, max: identifierByteCountMax)
+        try require(.payloadByteCount, payload.data.count, max: payloadByteCountMax)
+    }
+
+    package func require(failure: String) throws(CommandRejection) {
+        try require(.failureByteCount, failure.utf8.count, max: failureByteCountMax)
+    }
+
+    package func check(_ start: Command.Start) throws(CommandRejection) {
+        try require(identifier: start.workflowID, "workflow id")
+        try require(identifier: start.type, "workflow type")
+        try require(.identifierByteCount, start.requestID.utf8.count, max: identifierByteCountMax)
+        try require(payload: start.input)
+        if start.owner == .none { throw .invalid("the run has no owner") }
+    }
+
+    package func check(_ end: Command.End, of run: WorkflowRun) throws(CommandRejection) {
+        guard end.status.isEnded else { throw .invalid("a run cannot end as \(end.status)") }
+        // The code of a stalled run does not match its history, so its result means nothing.
+        if !run.stalled.isEmpty, end.status == .completed || end.status == .failed { throw .runStalled(run.id) }
+        try require(payload: end.result)
+        try require(failure: end.failure)
+    }
+
+    /// - Parameter stateByteCount: of all that counts for the limit of the state.
+    package func check(
+        _ record: HistoryEvent, of run: WorkflowRun, stateByteCount: Int
+    ) throws(CommandRejection) {
+        try require(identifier: record.key, "key of the checkpoint")
+        try require(payload: record.value)
+        try require(failure: record.failure)
+        guard record.position < UInt32(clamping: checkpointCountPerRunMax) else {
+            throw .limitExceeded(.position, value: Int(record.position), max: checkpointCountPerRunMax - 1)
+        }
+        let byteCount = record.byteCount
+        try require(.historyByteCount, run.byteCount + byteCount, max: historyByteCountPerRunMax)
+        try require(.stateByteCount, stateByteCount + byteCount, max: stateByteCountMax)
+    }
+}

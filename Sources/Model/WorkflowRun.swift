@@ -1,0 +1,300 @@
+import RaftoralBase
+import RaftoralMessages
+
+/// What a place in a run's history holds.
+public enum HistoryEventKind: UInt8, Sendable, CaseIterable, CustomStringConvertible {
+    case step = 0
+    case sideEffect = 1
+    case variable = 2
+    case timer = 3
+    case signal = 4
+    /// Of an SDK worker.
+    case activity = 5
+    case child = 6
+    case update = 7
+    /// To an update.
+    case answer = 8
+
+    public init(_ kind: CheckpointKind) {
+        switch kind {
+        case .step: self = .step
+        case .sideEffect: self = .sideEffect
+        case .variable: self = .variable
+        case .answer: self = .answer
+        }
+    }
+
+    /// A wait for what others send.
+    package var isMessage: Bool { self == .signal || self == .update }
+
+    public var description: String {
+        switch self {
+        case .step: "step"
+        case .sideEffect: "side_effect"
+        case .variable: "variable"
+        case .timer: "timer"
+        case .signal: "signal"
+        case .activity: "activity"
+        case .child: "child"
+        case .update: "update"
+        case .answer: "answer"
+        }
+    }
+}
+
+/// One place of a run's history. Once it is not pending it never changes.
+public struct HistoryEvent: Equatable, Sendable {
+    public var position: UInt32
+    public var kind: HistoryEventKind
+    public var key: String
+    /// Nil for timers, and for signals that did not come in time. Beside a failure: the error itself, where its type is known.
+    public var value: Payload?
+    /// Empty unless the step failed for good.
+    public var failure: String
+    public var attempt: UInt32
+    /// Of the owner that recorded it or started the timer.
+    public var epoch: Epoch
+    /// The log entry that recorded it; of a timer, the entry that fired it once it has fired.
+    public var index: LogIndex
+    public var timeMilliseconds: Int64
+    /// Timers only.
+    public var fireAtMilliseconds: Int64
+    /// What the function waits for has not come: the timer's time, the signal, or the end of what it has others do.
+    public var isPending: Bool
+
+    public init(
+        position: UInt32, kind: HistoryEventKind, key: String, value: Payload?, failure: String, attempt: UInt32,
+        epoch: Epoch, index: LogIndex, timeMilliseconds: Int64, fireAtMilliseconds: Int64, isPending: Bool
+    ) {
+        self.position = position
+        self.kind = kind
+        self.key = key
+        self.value = value
+        self.failure = failure
+        self.attempt = attempt
+        self.epoch = epoch
+        self.index = index
+        self.timeMilliseconds = timeMilliseconds
+        self.fireAtMilliseconds = fireAtMilliseconds
+        self.isPending = isPending
+    }
+
+    /// What it counts for in the limits: its bytes, and an allowance for what is around them.
+    package var byteCount: Int { 96 + key.utf8.count + (value?.byteCount ?? 0) + failure.utf8.count }
+}
+
+extension Payload {
+    package var byteCount: Int { encoding.utf8.count + data.count }
+}
+
+extension TraceContext {
+    var byteCount: Int { traceparent.utf8.count + tracestate.utf8.count }
+}
+
+/// One execution of a workflow, as the machine knows it. Confined to the loop, like the machine.
+public final class WorkflowRun {
+    public let id: RunID
+    public let workflowID: String
+    public let type: String
+    public let version: UInt32
+    public let input: Payload
+    /// Empty: none.
+    public let requestID: String
+    /// What the call that started it came with.
+    public let trace: TraceContext?
+    public let startedMilliseconds: Int64
+
+    public package(set) var status = WorkflowStatus.running
+    public package(set) var owner: NodeID
+    public package(set) var ownerIncarnation: Incarnation
+    public package(set) var epoch: Epoch = 1
+    /// 0 while it runs.
+    public package(set) var endedMilliseconds: Int64 = 0
+    /// The log entry that ended it; 0 while it runs.
+    public package(set) var endedIndex: LogIndex = 0
+    public package(set) var result: Payload?
+    /// Empty unless it failed.
+    public package(set) var failure = ""
+    /// Why it does not advance; empty when it does. A new owner tries again.
+    public package(set) var stalled = ""
+    /// In order of position. Steps that run in parallel end out of order: there may be gaps.
+    public package(set) var records: [HistoryEvent] = []
+    /// Records that are only in the history any more.
+    private var droppedRecordCount = 0
+    public var recordCount: Int { records.count + droppedRecordCount }
+    /// What it counts for in the limits.
+    public package(set) var byteCount: Int
+    /// False for one whose time to begin has not come.
+    package var isDue = true
+    /// The entry that asks it to end; 0: none does.
+    package var cancelIndex: LogIndex = 0
+    package var cancelReason = ""
+    private var inbox = RunInbox()
+    private var progressPosition: UInt32?
+    /// The last value of each variable, once the records are dropped.
+    private var lastValues: [String: HistoryEvent] = [:]
+
+    package init(_ start: Command.Start, _ context: ApplyContext) {
+        id = RunID(group: context.group, index: context.index)
+        workflowID = start.workflowID
+        type = start.type
+        version = start.version
+        input = start.input
+        requestID = start.requestID
+        trace = start.trace
+        startedMilliseconds = context.timeMilliseconds
+        owner = start.owner
+        ownerIncarnation = start.ownerIncarnation
+        byteCount = WorkflowRun.byteCount(of: start)
+    }
+
+    package static func byteCount(of start: Command.Start) -> Int {
+        256 + start.workflowID.utf8.count + start.type.utf8.count + start.input.byteCount + start.requestID.utf8.count
+            + (start.trace?.byteCount ?? 0)
+    }
+
+    /// What is recorded at `position`, a pending timer included.
+    public func record(at position: UInt32) -> HistoryEvent? {
+        let index = index(of: position)
+        return index < records.count && records[index].position == position ? records[index] : nil
+    }
+
+    /// Whether there is one, a pending timer included.
+    package func hasRecord(at position: UInt32) -> Bool {
+        let index = index(of: position)
+        return index < records.count && records[index].position == position
+    }
+
+    /// What is recorded at the place of `record`; nil when nothing is.
+    package func known(_ record: HistoryEvent) throws(CommandRejection) -> HistoryEvent? {
+        guard let known = self.record(at: record.position) else { return nil }
+        guard known.kind == record.kind, known.key.isExactly(record.key) else {
+            throw .positionConflict(position: known.position, recordedKind: known.kind, recordedKey: known.key)
+        }
+        return known
+    }
+
+    /// Where in `records` the position is, or would have to be inserted.
+    package func index(of position: UInt32) -> Int {
+        // Nearly always the history has no gaps and the position is the next one.
+        let guess = Int(position)
+        if guess < records.count, records[guess].position == position { return guess }
+        guard let last = records.indices.last, records[last].position >= position else { return records.count }
+        var low = 0
+        var high = records.count
+        while low < high {
+            let middle = (low + high) / 2
+            if records[middle].position < position { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}
+
+// How the engine changes a run.
+extension WorkflowRun {
+    /// The variable by which a function reports its progress.
+    package static let progressKey = "progress"
+
+    /// What the function has reported last. Nil: nothing.
+    package var progress: HistoryEvent? { progressPosition.flatMap { record(at: $0) } ?? lastValues[Self.progressKey] }
+
+    /// The newest value of a variable of the run: the answer to a query of this name.
+    package func published(_ name: String) -> Payload? {
+        (lastValues[name] ?? records.last { $0.isValue && $0.key == name })?.value
+    }
+
+    package func insert(_ record: HistoryEvent) {
+        let place = index(of: record.position)
+        if place == records.count { records.append(record) } else { records.insert(record, at: place) }
+        byteCount += record.byteCount
+        switch record.kind {
+        case .signal, .update:
+            guard record.isPending, let value = inbox.take(record.kind, record.key, at: record.position) else { return }
+            records[place].value = value
+            records[place].isPending = false
+        case .answer: record.answeredPosition.map { inbox.didAnswer(at: $0) }
+        case .variable: if record.key == Self.progressKey { progressPosition = record.position }
+        case .step, .sideEffect, .timer, .activity, .child: break
+        }
+    }
+
+    /// Gives the signal to the position that has waited longest for one of its name, and returns that. Nil: the run keeps it.
+    /// - Parameter updateID: it is an update.
+    package func receive(
+        _ name: String, _ value: Payload, updateID: String? = nil, index: LogIndex, timeMilliseconds: Int64
+    ) -> UInt32? {
+        let message = RunInbox.Message(
+            kind: updateID == nil ? .signal : .update, name: name, value: value, updateID: updateID ?? "")
+        guard let position = inbox.receive(message) else {
+            byteCount += message.byteCount
+            return nil
+        }
+        complete(position, value, index: index, timeMilliseconds: timeMilliseconds)
+        return position
+    }
+
+    package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }
+
+    /// The id of the update that the record answers. Nil: it answers none that is open.
+    package func update(answeredBy record: HistoryEvent) -> String? {
+        guard record.kind == .answer else { return nil }
+        return record.answeredPosition.flatMap { inbox.openUpdate(at: $0) }
+    }
+
+    /// What the function waits for at the position has come.
+    package func complete(
+        _ position: UInt32, _ value: Payload? = nil, failure: String = "", index: LogIndex, timeMilliseconds: Int64
+    ) {
+        let place = self.index(of: position)
+        guard place < records.count, records[place].position == position, records[place].isPending else { return }
+        if records[place].kind.isMessage { inbox.endWait(at: position) }
+        records[place].value = value
+        records[place].failure = failure
+        byteCount += (value?.byteCount ?? 0) + failure.utf8.count
+        records[place].isPending = false
+        records[place].index = index
+        records[place].timeMilliseconds = timeMilliseconds
+    }
+
+    package func end(
+        _ status: WorkflowStatus, result: Payload?, failure: String, index: LogIndex, timeMilliseconds: Int64
+    ) {
+        self.status = status
+        self.result = result
+        self.failure = failure
+        endedIndex = index
+        endedMilliseconds = timeMilliseconds
+        byteCount += (result?.byteCount ?? 0) + failure.utf8.count
+    }
+
+    /// The history has them.
+    package func dropRecords() {
+        droppedRecordCount += records.count
+        for record in records where record.isValue { lastValues[record.key] = record }
+        records = []
+        inbox = RunInbox()
+    }
+}
+
+extension HistoryEvent {
+    package init(_ checkpoint: Command.Checkpoint, _ context: ApplyContext) {
+        self.init(
+            position: checkpoint.position, kind: HistoryEventKind(checkpoint.kind), key: checkpoint.key,
+            value: checkpoint.value, failure: checkpoint.failure, attempt: checkpoint.attempt, epoch: checkpoint.epoch,
+            index: context.index, timeMilliseconds: context.timeMilliseconds, fireAtMilliseconds: 0, isPending: false)
+    }
+
+    package init(_ timer: Command.TimerStart, _ context: ApplyContext, fireAtMilliseconds: Int64) {
+        self.init(
+            position: timer.position, kind: .timer, key: timer.key, value: nil, failure: "", attempt: 1,
+            epoch: timer.epoch, index: context.index, timeMilliseconds: context.timeMilliseconds,
+            fireAtMilliseconds: fireAtMilliseconds, isPending: true)
+    }
+
+    /// Names an answer to the update that was received at `position`.
+    package static func answerKey(_ update: String, at position: UInt32) -> String { "\(position)/\(update)" }
+
+    fileprivate var isValue: Bool { kind == .variable && failure.isEmpty }
+
+    fileprivate var answeredPosition: UInt32? { UInt32(key.prefix { $0 != "/" }) }
+}

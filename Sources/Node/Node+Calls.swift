@@ -1,0 +1,103 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralRuntime
+import RaftoralTransport
+
+/// What a client can ask of a node, from within its process. To be called on the node's loop. Bounds, statuses and
+/// idempotency are those of the same calls over the wire; see docs/reference/wire.md.
+extension Node {
+    public func startWorkflow(_ request: StartWorkflowRequest) async throws(GRPCStatus) -> StartWorkflowResponse {
+        try await call(request)
+    }
+
+    /// Waits until the run ends, `timeout` passes (`DEADLINE_EXCEEDED`), or the task is cancelled (`CANCELLED`).
+    public func workflowResult(
+        _ request: GetWorkflowResultRequest, timeout: Nanoseconds? = nil
+    ) async throws(GRPCStatus) -> GetWorkflowResultResponse {
+        try await waitingForRun { () throws(GRPCStatus) in
+            try await call(request, timeout: timeout)
+        }
+    }
+
+    public func describeWorkflow(
+        _ request: DescribeWorkflowRequest
+    ) async throws(GRPCStatus) -> DescribeWorkflowResponse {
+        try await call(request)
+    }
+
+    public func listWorkflows(_ request: ListWorkflowsRequest) async throws(GRPCStatus) -> ListWorkflowsResponse {
+        try await call(request)
+    }
+
+    public func terminateWorkflow(
+        _ request: TerminateWorkflowRequest
+    ) async throws(GRPCStatus) -> TerminateWorkflowResponse {
+        try await call(request)
+    }
+
+    public func signalWorkflow(_ request: SignalWorkflowRequest) async throws(GRPCStatus) -> SignalWorkflowResponse {
+        try await call(request)
+    }
+
+    public func cancelWorkflow(_ request: CancelWorkflowRequest) async throws(GRPCStatus) -> CancelWorkflowResponse {
+        try await call(request)
+    }
+
+    /// Waits as `workflowResult` does.
+    public func workflowProgress(
+        _ request: GetWorkflowProgressRequest
+    ) async throws(GRPCStatus) -> GetWorkflowProgressResponse {
+        try await waitingForRun { () throws(GRPCStatus) in
+            try await call(request)
+        }
+    }
+
+    public func queryWorkflow(_ request: QueryWorkflowRequest) async throws(GRPCStatus) -> QueryWorkflowResponse {
+        try await call(request)
+    }
+
+    /// Waits as `workflowResult` does.
+    public func updateWorkflow(_ request: UpdateWorkflowRequest) async throws(GRPCStatus) -> UpdateWorkflowResponse {
+        try await waitingForRun { () throws(GRPCStatus) in
+            try await call(request)
+        }
+    }
+
+    public func put(_ request: PutRequest) async throws(GRPCStatus) -> PutResponse {
+        try await call(request)
+    }
+
+    public func get(_ request: GetRequest) async throws(GRPCStatus) -> GetResponse {
+        try await call(request)
+    }
+
+    public func compareAndSwap(
+        _ request: CompareAndSwapRequest
+    ) async throws(GRPCStatus) -> CompareAndSwapResponse {
+        try await call(request)
+    }
+
+    public func delete(_ request: DeleteRequest) async throws(GRPCStatus) -> DeleteResponse {
+        try await call(request)
+    }
+
+    /// Makes a backup of everything that was acknowledged before this call.
+    public func beginBackup() async throws(GRPCStatus) -> BeginBackupResponse {
+        try await call(BeginBackupRequest())
+    }
+
+    public func readBackup(_ request: ReadBackupRequest) async throws(GRPCStatus) -> ReadBackupResponse {
+        try await call(request)
+    }
+
+    public func endBackup(_ request: EndBackupRequest) async throws(GRPCStatus) -> EndBackupResponse {
+        try await call(request)
+    }
+
+    func call<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds? = nil) async throws(GRPCStatus)
+        -> Request.Answer
+    {
+        try await cluster.router.call(request, trace: StepTracing.callerTrace, timeout: timeout)
+    }
+}

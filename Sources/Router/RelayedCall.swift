@@ -1,0 +1,47 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralTransport
+
+/// A call that one node has got and the leader answers, seen from either of them.
+final class RelayedCall: ServiceCall {
+    private let call: any ServiceCall
+    let callID: String
+    let isForwarded: Bool
+
+    init(_ call: any ServiceCall, id: String, isForwarded: Bool) {
+        self.call = call
+        callID = id
+        self.isForwarded = isForwarded
+    }
+
+    var onCancel: (() -> Void)? {
+        get { call.onCancel }
+        set { call.onCancel = newValue }
+    }
+    var isCancelled: Bool { call.isCancelled }
+    var deadline: Nanoseconds? { call.deadline }
+    var trace: TraceContext? { call.trace }
+    var obstacleToWaiting: GRPCStatus? { call.obstacleToWaiting }
+    var supportedFeatures: String { call.supportedFeatures }
+
+    func respond(_ bytes: [UInt8]) {
+        if isForwarded { call.respond(ForwardedAnswer(response: bytes)) } else { call.respond(bytes) }
+    }
+
+    func fail(_ status: GRPCStatus) { fail(status, details: nil) }
+
+    func fail(_ status: GRPCStatus, details: StatusDetails?) {
+        // After `UNAVAILABLE` the asking node looks for the leader again.
+        guard isForwarded, status.code != .unavailable else { return call.fail(status, details: details) }
+        call.respond(
+            ForwardedAnswer(
+                code: UInt32(status.code.rawValue), message: status.message, details: details?.encoded ?? []))
+    }
+}
+
+extension ForwardedAnswer {
+    func give(to call: any ServiceCall) {
+        guard let code = GRPCCode(rawValue: UInt8(clamping: code)), code != .ok else { return call.respond(response) }
+        call.fail(GRPCStatus(code, message), details: details.isEmpty ? nil : StatusDetails(encoded: details))
+    }
+}

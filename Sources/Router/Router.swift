@@ -1,0 +1,252 @@
+import RaftoralAccess
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralTransport
+
+/// What the router needs to know about the group whose leader answers calls.
+package protocol RoutedGroup: AnyObject {
+    var isLeader: Bool { get }
+    /// Nil: no other node is known to lead.
+    var leaderAddress: HostPort? { get }
+    /// Of the cluster.
+    var protocolLevel: UInt32 { get }
+    /// False once the node shuts down.
+    var isRunning: Bool { get }
+    func makeRequestID() -> String
+}
+
+/// Why a request is refused before a handler sees it.
+package struct RequestRefusal {
+    package let reason: String
+    /// The names of the fields that lead to the fault, outermost first.
+    package let path: [String]
+    package let isForMissingFeature: Bool
+
+    package init(reason: String, path: [String] = [], isForMissingFeature: Bool = false) {
+        self.reason = reason
+        self.path = path
+        self.isForMissingFeature = isForMissingFeature
+    }
+
+    /// Also for a missing feature: Go workers repeat a poll that fails with `UNIMPLEMENTED` without end.
+    package var status: GRPCStatus { GRPCStatus(.invalidArgument, reason) }
+}
+
+/// The handler of one method, and its optional hooks.
+package final class Route<Request: MethodRequest> {
+    fileprivate let method: Method
+    fileprivate let handler: (any ServiceCall, Request) -> Void
+    /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
+    package var screen: ((any ServiceCall, Request) -> Bool)?
+    /// Answers an encoded request that is refused, instead of the plain refusal.
+    package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
+    /// Gets the leader's encoded answer when the caller has gone meanwhile.
+    package var abandon: (([UInt8]) -> Void)?
+
+    fileprivate init(_ method: Method, _ handler: @escaping (any ServiceCall, Request) -> Void) {
+        self.method = method
+        self.handler = handler
+    }
+}
+
+/// The one way into a node, for calls over gRPC, calls that another node has forwarded, and calls within the process.
+///
+/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over gRPC), protocol level,
+/// namespace, forwarding to the leader, handler. Confined to the loop.
+package final class Router {
+    package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
+
+    /// The names of the namespaces. A request without a name is for the first.
+    package var namespaces: [String] = []
+    /// The check of a path's requests. Set it before the methods are served.
+    package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
+    /// Why the methods that need runs cannot be served now.
+    package var obstacleToRuns: () -> String? = { nil }
+
+    private let server: GRPCServer
+    private let group: any RoutedGroup
+    private let environment: Environment
+    private let limits: Limits
+    private let leaderChannels: LeaderChannels
+    private var methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
+    /// `Route<Request>` by the type of the request.
+    private var routes: [ObjectIdentifier: AnyObject] = [:]
+    /// Of the methods that the leader answers, by path.
+    private var forwardedRoutes: [String: (Router, any ServiceCall, [UInt8]) -> Void] = [:]
+    /// The paths of the table that have no handler yet.
+    package private(set) var unservedPaths = Set(Method.all.map(\.path))
+
+    package init(server: GRPCServer, group: any RoutedGroup, environment: Environment, limits: Limits) {
+        self.server = server
+        self.group = group
+        self.environment = environment
+        self.limits = limits
+        leaderChannels = LeaderChannels(environment: environment, limits: limits.peerWire)
+        serve { [unowned self] (call, forwarded: ForwardedCall) in
+            let call = RelayedCall(call, id: forwarded.callID, isForwarded: true)
+            guard let route = forwardedRoutes[forwarded.method] else {
+                return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
+            }
+            route(self, call, forwarded.request)
+        }
+    }
+
+    // MARK: - Registering
+
+    /// Serves the method whose request the handler takes. One copy of this code serves all methods.
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func serve<Request: MethodRequest>(_ handler: @escaping (any ServiceCall, Request) -> Void) -> Route<
+        Request
+    > {
+        let route = Route(claim(Request.methodPath), handler)
+        routes[ObjectIdentifier(Request.self)] = route
+        let check = requestCheck(route.method.path)
+        server.unary(route.method.path) { [self] call, bytes in
+            if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
+            do throws(DecodingFailure) { dispatch(call, try Request(decoding: bytes), route) } catch {
+                route.refuse(call, RequestRefusal(reason: error.description), bytes)
+            }
+        }
+        guard route.method.node == .leader else { return route }
+        forwardedRoutes[route.method.path] = { router, call, bytes in
+            do { router.dispatch(call, try Request(decoding: bytes), route) } catch {
+                call.fail(.invalidArgument, "\(error)")
+            }
+        }
+        return route
+    }
+
+    package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {
+        server.streaming(claim(path).path, handler)
+    }
+
+    /// Answers a method that is not in the table with `status`, for every caller that has a role.
+    package func refuse(_ path: String, with status: GRPCStatus) {
+        invariant(methods[path] == nil, "a method of the table has a handler")
+        methods[path] = Method(path, role: .readerOrWorker, whenUnready: .fails)
+        // As a stream, the call ends before its request is read, and has no histogram among the metrics.
+        server.streaming(path) { $0.finish(status) }
+    }
+
+    private func claim(_ path: String) -> Method {
+        guard let method = methods[path], unservedPaths.remove(path) != nil else {
+            invariantBroken("\(path) has one row in proto/methods.toml, and one handler")
+        }
+        return method
+    }
+
+    /// Gives the server the roles and the limits of all methods.
+    package func open(access: AccessControl?) {
+        if let access {
+            server.authorize = { [methods] in access.refusal(of: $0, needing: methods[$0.path]?.role ?? .admin) }
+        }
+        server.setPolicies { path in
+            var policy = RoutePolicy()
+            policy.dismissal = methods[path]?.whenUnready ?? .stays
+            policy.isCallerProbed = path == ForwardedCall.methodPath
+            switch methods[path]?.size ?? .normal {
+            case .normal: break
+            case .largeAnswer: policy.answerByteCountMax = limits.largeMessageByteCountMax
+            case .peer:
+                policy.requestByteCountMax = limits.peerWire.messageByteCountMax
+                policy.answerByteCountMax = limits.peerWire.messageByteCountMax
+            }
+            return policy
+        }
+    }
+
+    // MARK: - Calls
+
+    /// A call within the process. It needs no role. Cancelling the task cancels it.
+    package func call<Request: MethodRequest>(
+        _ request: Request, trace: TraceContext? = nil, timeout: Nanoseconds? = nil
+    ) async throws(GRPCStatus) -> Request.Answer {
+        guard let route = routes[ObjectIdentifier(Request.self)] else {
+            throw GRPCStatus(.unimplemented, "this node does not serve \(Request.methodPath)")
+        }
+        var timer: (any ScheduledTimer)?
+        defer { timer?.cancel() }
+        let answer = await environment.executor.outcome { completion in
+            let call = LocalCall<Request.Answer>(trace: trace, completion: completion)
+            dispatch(call, request, unsafeDowncast(route, to: Route<Request>.self))
+            timer = timeout.map { timeout in
+                environment.clock.schedule(after: timeout) {
+                    call.giveUp(GRPCStatus(.deadlineExceeded, "not within \(timeout / 1_000_000) ms"))
+                }
+            }
+            return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
+        }
+        return try answer.get()
+    }
+
+    private func dispatch<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        if route.method.level > 0, group.protocolLevel < route.method.level {
+            return call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
+        }
+        if route.method.hasNamespace, !accept(namespace: request.requestedNamespace, call) { return }
+        guard route.screen?(call, request) ?? true else { return }
+        if route.method.node == .leader, !group.isLeader { return forward(call, request, route) }
+        guard route.method.needsRuns, obstacleToRuns() != nil else { return route.handler(call, request) }
+        let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
+        call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in dispatch(call, request, route)
+        }
+    }
+
+    private func accept(namespace: String, _ call: any ServiceCall) -> Bool {
+        if namespace.isEmpty || namespaces.contains(namespace) { return true }
+        call.failForUnknownNamespace(namespace)
+        return false
+    }
+
+    // MARK: - Forwarding
+
+    /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.
+    private func forward<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        // The node that was asked looks for the new leader.
+        guard !call.isForwarded else { return call.fail(.unavailable, "this node does not lead any more") }
+        guard !call.isCancelled else { return }
+        guard group.isRunning else { return call.fail(CommandError.shuttingDown) }
+        let call = call.callID.isEmpty ? RelayedCall(call, id: group.makeRequestID(), isForwarded: false) : call
+        let retry = { [self] in
+            _ = environment.clock.schedule(after: .milliseconds(20)) { [self] in
+                if !call.isCancelled { dispatch(call, request, route) }
+            }
+        }
+        guard let address = group.leaderAddress else { return retry() }
+        let now = environment.clock.now
+        let timeout = call.deadline.map { $0 - min($0, now) } ?? .milliseconds(2 * limits.node.pollMilliseconds)
+        let message = ForwardedCall(method: route.method.path, request: request.encoded(), callID: call.callID)
+        let forwarded = leaderChannels.call(message, at: address, timeout: max(1, timeout)) { result in
+            switch result {
+            case .success(let bytes):
+                guard let answer = try? ForwardedAnswer(decoding: bytes) else {
+                    return call.fail(.internalError, "the leader's answer cannot be read")
+                }
+                if call.isCancelled { route.abandon?(answer.response) }
+                answer.give(to: call)
+            case .failure(let status) where status.code == .unavailable: retry()
+            case .failure(let status): call.fail(status)
+            }
+        }
+        call.onCancel = { [weak forwarded] in forwarded?.cancel() }
+    }
+
+    /// Takes forwarded calls away from a former leader.
+    package func follow(leader: NodeID) { leaderChannels.follow(leader) }
+
+    package func close() { leaderChannels.close() }
+}
+
+extension Route {
+    fileprivate func refuse(_ call: any ServiceCall, _ refusal: RequestRefusal, _ bytes: UnsafeRawBufferPointer) {
+        guard let refuse else { return call.fail(refusal.status) }
+        refuse(call, refusal, Array(bytes))
+    }
+}
+
+extension ServiceCall {
+    package func failForUnknownNamespace(_ name: String) {
+        fail(GRPCStatus(.notFound, "Namespace \(name) is not found."), details: .namespaceNotFound(name))
+    }
+}

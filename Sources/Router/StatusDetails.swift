@@ -1,0 +1,53 @@
+import RaftoralProtobuf
+import RaftoralTransport
+
+/// What an error tells programs besides its code and text: a `google.protobuf.Any`, sent within a `google.rpc.Status` in the
+/// trailer `grpc-status-details-bin`.
+package struct StatusDetails {
+    package let encoded: [UInt8]
+
+    package init(encoded: [UInt8]) { self.encoded = encoded }
+
+    package init(_ type: String, _ message: [UInt8]) {
+        var any = ProtobufWriter()
+        any.text(1, "type.googleapis.com/" + type)
+        any.bytes(2, message)
+        encoded = any.bytes
+    }
+
+    /// What Temporal's server sends with every status of this code.
+    package static func usual(for status: GRPCStatus) -> Self? {
+        switch status.code {
+        case .notFound: Self("temporal.api.errordetails.v1.NotFoundFailure", [])
+        // A message that is too large is refused by its gRPC library, which knows no details.
+        // The fields of the failure are the cause SYSTEM_OVERLOADED and the scope SYSTEM.
+        case .resourceExhausted where !status.message.hasPrefix("grpc: "):
+            Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", [0x08, 3, 0x10, 2])
+        default: nil
+        }
+    }
+
+    static func namespaceNotFound(_ name: String) -> Self {
+        var failure = ProtobufWriter()
+        failure.text(1, name)
+        return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure.bytes)
+    }
+
+    func status(_ status: GRPCStatus) -> [UInt8] {
+        var writer = ProtobufWriter()
+        writer.number(1, UInt64(status.code.rawValue))
+        writer.text(2, String(status.message.prefix(GRPCStatus.messageByteCountMax)))
+        writer.bytes(3, encoded)
+        return writer.bytes
+    }
+}
+
+extension UnaryCall {
+    static var detailsName: String { "grpc-status-details-bin" }
+
+    package func fail(_ status: GRPCStatus, details: StatusDetails?) {
+        let details = details ?? (path.hasPrefix("/temporal.") ? .usual(for: status) : nil)
+        if let details { _ = responseTrailers.add(Self.detailsName, bytes: details.status(status)) }
+        fail(status)
+    }
+}

@@ -1,0 +1,459 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+// A run's tasks wait at every step. Each wait is taken out of `waits` before it is resumed; builds for tests check that.
+#if DEBUG
+    private typealias RunContinuation<Value> = CheckedContinuation<Value, any Error>
+    private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
+        try await withCheckedThrowingContinuation(body)
+    }
+#else
+    private typealias RunContinuation<Value> = UnsafeContinuation<Value, any Error>
+    private func withRunContinuation<Value>(_ body: (RunContinuation<Value>) -> Void) async throws -> Value {
+        try await withUnsafeThrowingContinuation(body)
+    }
+#endif
+
+/// Something that a task of the run waits for: the record of a position, or a delay.
+typealias WaitID = UInt64
+
+/// One node's execution of a run in one epoch: the user's function, replayed against the recorded history.
+///
+/// Positions are claimed in the order of the calls. What is recorded is delivered to the function one record at a time, in
+/// the order of the log, and each only when the function has come to rest after the one before: so the function
+/// takes the same way whenever and wherever it is executed, parallel steps included.
+final class RunExecution {
+    enum State: Equatable {
+        case running
+        /// The function has returned, and how the run ends is being proposed; or the run stalls.
+        case concluding
+        /// Somebody else has the run, or nobody any more.
+        case stopped
+    }
+
+    private struct Delivery: Comparable {
+        var index: LogIndex
+        var position: UInt32
+
+        static func < (left: Delivery, right: Delivery) -> Bool {
+            (left.index, left.position) < (right.index, right.position)
+        }
+    }
+
+    private enum Wait {
+        case record(RunContinuation<HistoryEvent>)
+        case delay(RunContinuation<Void>, any ScheduledTimer)
+    }
+
+    let run: WorkflowRun
+    let id: RunID
+    let epoch: Epoch
+    let executor: RunExecutor
+    let runtime: WorkflowRuntime
+    /// As they were when the execution began. The machine refuses what is above its own.
+    let limits: WorkflowLimits
+    private(set) var state = State.running
+    private var task: Task<Void, Never>?
+    private var nextPosition: UInt32 = 0
+    /// Behind the last record at the start: an earlier execution has come so far.
+    private let replayEnd: UInt32
+    /// Below `firstDelayID`: the position whose record is waited for.
+    private var waits: [WaitID: Wait] = [:]
+    private var nextDelayID = RunExecution.firstDelayID
+    private var deliveries = ChunkedSortedSet<Delivery>()
+    /// Retries of proposals that wait for their time.
+    private var retries: [UInt64: any ScheduledTimer] = [:]
+    private var nextRetryID: UInt64 = 0
+
+    /// Bodies of steps that have begun and not ended.
+    var openBodyCount = 0
+    /// Waits of its steps for the ends of other runs.
+    private var runWaitCount = 0
+    /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
+    var openWaits: Set<UInt32> = []
+    var messageWaits = MessageWaits()
+
+    private static let firstDelayID: WaitID = 1 << 32
+    /// Stands in the deliveries for the request to end.
+    private static let cancellation = UInt32.max
+    /// The function has been told to end: it gets no further than to undo what it has done.
+    private(set) var isCancelled = false
+    private let errors: TypedErrors?
+
+    init(run: WorkflowRun, runtime: WorkflowRuntime, errors: TypedErrors?) {
+        self.run = run
+        self.errors = errors
+        self.runtime = runtime
+        limits = runtime.limits
+        id = run.id
+        epoch = run.epoch
+        replayEnd = run.records.last.map { $0.position + 1 } ?? 0
+        executor = RunExecutor(run, scheduler: runtime.scheduler)
+    }
+
+    func start(_ definition: WorkflowDefinition) {
+        executor.execution = self
+        let context = WorkflowContext(self)
+        let execution = LoopBound(self, to: executor.scheduler.loop)
+        let (input, trace) = (run.input, run.trace)
+        let body = definition.body
+        task = Task(executorPreference: executor) {
+            let outcome: Result<Payload, any Error>
+            do {
+                outcome = .success(
+                    try await TraceContext.$current.withValue(trace) { try await body(context, input) })
+            } catch {
+                outcome = .failure(error)
+            }
+            execution.value.returned(outcome)
+        }
+        if run.cancelIndex > 0 { cancelRequested() }
+    }
+
+    /// Delivers the request in the order of the log, like all that is recorded. It ends the waits of the function. A step that has
+    /// begun completes: its effect may exist already, and a saga can only undo what is recorded.
+    func cancelRequested() {
+        guard !isCancelled, deliveries.insert(Delivery(index: run.cancelIndex, position: Self.cancellation)) else {
+            return
+        }
+        executor.scheduler.wake(executor)
+    }
+
+    /// A wait that is not recorded yet ends at once.
+    var isBeforeCancellation: Bool { run.cancelIndex > 0 && !isCancelled }
+
+    /// Ends the execution without a word to the cluster: the tasks are cancelled and whatever they wait for throws.
+    func stop() {
+        guard state != .stopped else { return }
+        state = .stopped
+        for retry in retries.keys.ordered() { retries[retry]?.cancel() }
+        retries.removeAll()
+        cancelTasks()
+    }
+
+    private func cancelTasks() {
+        task?.cancel()
+        for wait in waits.keys.ordered() { cancel(wait) }
+    }
+
+    // MARK: - Called by the context, in the run's tasks
+
+    var isRunning: Bool { state == .running }
+    var isReplaying: Bool { nextPosition < replayEnd }
+
+    /// The next position, after having checked that the history does not hold something else there.
+    func claim(_ kind: HistoryEventKind, _ key: String) throws -> UInt32 {
+        let position = nextPosition
+        guard Int(position) < limits.checkpointCountPerRunMax else {
+            fail("the run has reached the limit of \(limits.checkpointCountPerRunMax) checkpoints")
+            throw CancellationError()
+        }
+        nextPosition += 1
+        // Texts of the log end there.
+        guard !key.utf8.contains(0) else {
+            fail("the name of the \(kind) at position \(position) has a NUL character in it")
+            throw CancellationError()
+        }
+        if let record = run.record(at: position), record.kind != kind || !record.key.isExactly(key) {
+            stall(
+                "determinism violation at position \(position): the history holds the \(record.kind) "
+                    + "\"\(record.key)\", the code asks for the \(kind) \"\(key)\"")
+            throw CancellationError()
+        }
+        return position
+    }
+
+    /// A replay that checks the code does nothing that is not recorded: it waits for it, and it never comes.
+    func isRecorded(_ position: UInt32) -> Bool { run.hasRecord(at: position) || runtime.onRest != nil }
+
+    /// Waits until the position is recorded and it is its turn.
+    func record(at position: UInt32) async throws -> HistoryEvent {
+        let wait = WaitID(position)
+        let executor = executor
+        return try await withTaskCancellationHandler {
+            try await withRunContinuation { continuation in
+                // Cancelled before this runs, the task would not be found by who cancels it.
+                guard isRunning, !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
+                waits[wait] = .record(continuation)
+                recordEvent(at: position)
+            }
+        } onCancel: {
+            executor.scheduler.enqueue(.cancel(wait), on: executor)
+        }
+    }
+
+    /// As `record(at:)`, for a signal or an update. It may return what a cancelled wait of the same name got.
+    func message(_ kind: HistoryEventKind, _ name: String, at position: UInt32) async throws -> HistoryEvent {
+        var received: HistoryEvent?
+        for earlier in messageWaits.begin(kind, name, at: position) { recordEvent(at: earlier) }
+        defer {
+            messageWaits.end(at: position, received: received)
+            if isRunning { recordEvent(at: position) }
+        }
+        let record = try await record(at: position)
+        received = record
+        return record
+    }
+
+    func makeDelayID() -> WaitID {
+        nextDelayID += 1
+        return nextDelayID - 1
+    }
+
+    /// Waits by the node's clock. Not durable.
+    func delay(_ duration: Nanoseconds) async throws { try await delay(duration, as: makeDelayID()) }
+
+    func delay(_ duration: Nanoseconds, as wait: WaitID) async throws {
+        let executor = executor
+        return try await withTaskCancellationHandler {
+            try await withRunContinuation { continuation in
+                // Cancelled before this runs, the task would not be found by who cancels it.
+                guard isRunning, !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
+                let timer = runtime.clock.schedule(after: duration) { [weak self] in self?.endDelay(wait) }
+                waits[wait] = .delay(continuation, timer)
+            }
+        } onCancel: {
+            executor.scheduler.enqueue(.cancel(wait), on: executor)
+        }
+    }
+
+    /// The time is up, or nobody has to wait for it any more.
+    func endDelay(_ wait: WaitID) {
+        guard case .delay(let continuation, let timer) = waits.removeValue(forKey: wait) else { return }
+        timer.cancel()
+        continuation.resume()
+    }
+
+    /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
+    func propose(_ command: Command, at position: UInt32) {
+        propose(command) { execution, result in
+            if execution.isRecorded(position) {
+                execution.recordEvent(at: position)
+                return .settled
+            }
+            return execution.judge(result)
+        }
+    }
+
+    /// Stops here until a human has looked: the code cannot continue from what is recorded.
+    func stall(_ reason: String) {
+        guard isRunning else { return }
+        state = .concluding
+        let reason = runtime.bounded(reason)
+        runtime.log(id, reason)
+        propose(.stall(Command.Stall(run: id, epoch: epoch, reason: reason))) { $0.judge($1) }
+        cancelTasks()
+    }
+
+    // MARK: - Called on the loop
+
+    /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
+    func recordEvent(at position: UInt32) {
+        guard waits[WaitID(position)] != nil || messageWaits.abandoned.contains(position),
+            let record = run.record(at: position), !record.isPending
+        else { return }
+        if deliveries.insert(Delivery(index: record.index, position: position)) {
+            executor.scheduler.wake(executor)
+        }
+    }
+
+    /// Tells the run's tasks, which are at rest, the next record. False when there is none to tell.
+    func deliverNext() -> Bool {
+        while let next = deliveries.first {
+            deliveries.remove(next)
+            if next.position == Self.cancellation {
+                isCancelled = true
+                for position in openWaits.ordered() { cancel(WaitID(position)) }
+                return true
+            }
+            guard let record = run.record(at: next.position),
+                let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
+                case .record(let continuation) = waits.removeValue(forKey: WaitID(receiver))
+            else { continue }
+            continuation.resume(returning: record)
+            return true
+        }
+        return false
+    }
+
+    /// The run's tasks wait, or a timer that they wait for has started.
+    func cameToRest() {
+        if !openWaits.isEmpty, openWaits.count == waits.count, openBodyCount == 0 { runtime.rested(self) }
+        runtime.onRest?(self)
+    }
+
+    /// What is recorded and the function has not asked for, although it waits.
+    var missed: HistoryEvent? { run.records.last.flatMap { $0.position >= nextPosition ? $0 : nil } }
+
+    /// True when nothing happens until time passes, or others bring something.
+    var isAtRest: Bool {
+        guard state != .stopped else { return true }
+        guard isRunning, !waits.isEmpty, openBodyCount == 0, deliveries.isEmpty, retries.isEmpty else { return false }
+        return executor.scheduler.isIdle(executor)
+            && waits.keys.allSatisfy { wait in
+                UInt32(exactly: wait).map { run.record(at: $0)?.isPending == true } ?? true
+            }
+    }
+
+    func waitForRunBegan() {
+        runWaitCount += 1
+        if runWaitCount == 1 { runtime.gavePlaceBack(self) }
+    }
+
+    func waitForRunEnded() {
+        runWaitCount -= 1
+        if runWaitCount == 0 { runtime.tookPlaceAgain(self) }
+    }
+
+    /// True when nothing happens until the cluster brings what the function waits for: the execution can be thrown away, replay brings it back.
+    var onlyWaits: Bool {
+        guard isRunning, !openWaits.isEmpty, openWaits.count == waits.count, openBodyCount == 0, deliveries.isEmpty,
+            retries.isEmpty, executor.scheduler.isIdle(executor)
+        else { return false }
+        return waits.keys.allSatisfy { wait in
+            guard let position = UInt32(exactly: wait) else { return false }
+            return run.record(at: position)?.isPending == true
+        }
+    }
+
+    func cancel(_ wait: WaitID) {
+        switch waits.removeValue(forKey: wait) {
+        case .record(let continuation): continuation.resume(throwing: CancellationError())
+        case .delay(let continuation, let timer):
+            timer.cancel()
+            continuation.resume(throwing: CancellationError())
+        case nil: break
+        }
+    }
+
+    // MARK: - The end
+
+    private func returned(_ outcome: Result<Payload, any Error>) {
+        executor.execution = nil
+        runtime.taskEnded()
+        guard isRunning else { return }
+        if let record = missed {
+            return stall(
+                "determinism violation at position \(record.position): the history holds the \(record.kind) "
+                    + "\"\(record.key)\", the code ends before it")
+        }
+        switch outcome {
+        case .success(let payload):
+            let byteCountMax = limits.payloadByteCountMax
+            if payload.data.count <= byteCountMax {
+                conclude(.completed, payload, failure: "")
+            } else {
+                conclude(.failed, nil, failure: tooLarge("result", payload.data.count, byteCountMax))
+            }
+        case .failure(is CancellationError) where isCancelled:
+            conclude(.cancelled, nil, failure: run.cancelReason.isEmpty ? "" : runtime.bounded(run.cancelReason))
+        case .failure(let error):
+            conclude(.failed, typed(error), failure: runtime.bounded(describe(error)))
+        }
+    }
+
+    /// The error itself, for those who know its type.
+    func typed(_ error: any Error) -> Payload? {
+        guard let payload = errors?.encode(error) else { return nil }
+        return payload.data.count <= limits.payloadByteCountMax ? payload : nil
+    }
+
+    /// The error that was recorded so; nil when it is of another type.
+    func error(in payload: Payload?) -> (any Error)? { payload.flatMap { errors?.decode($0) } }
+
+    /// Ends the run as failed whatever its function makes of it.
+    private func fail(_ message: String) {
+        guard isRunning else { return }
+        conclude(.failed, nil, failure: runtime.bounded(message))
+        cancelTasks()
+    }
+
+    private func conclude(_ status: WorkflowStatus, _ result: Payload?, failure: String) {
+        state = .concluding
+        let end = Command.End(run: id, epoch: epoch, status: status, result: result, failure: failure)
+        propose(.end(end)) { $0.judge($1) }
+    }
+
+    // MARK: - Proposals
+
+    private enum Verdict {
+        case settled
+        case again
+    }
+
+    private func propose(
+        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
+    ) {
+        runtime.propose(command) { [self] outcome in
+            guard state != .stopped else { return }
+            if case .applied(let result) = outcome, settle(self, result) == .settled { return }
+            retry(after: runtime.proposalBackoff(failures: failures)) { execution in
+                // A copy whose fate was unknown may have been applied in the meantime.
+                if let position = command.recordedPosition, execution.isRecorded(position) {
+                    return execution.recordEvent(at: position)
+                }
+                execution.propose(command, failures: failures + 1, settle)
+            }
+        }
+    }
+
+    private func retry(after delay: Nanoseconds, _ action: @escaping (RunExecution) -> Void) {
+        let retry = nextRetryID
+        nextRetryID += 1
+        retries[retry] = runtime.clock.schedule(after: delay) { [weak self] in
+            guard let self, retries.removeValue(forKey: retry) != nil else { return }
+            action(self)
+        }
+    }
+
+    private func judge(_ result: CommandResult) -> Verdict {
+        switch result {
+        case .refused(let refusal): judge(refusal)
+        // Applied before, says the machine; if it was, the effect of it has been or will be seen.
+        case .duplicate: .again
+        case .started, .ended, .recorded, .alreadyRecorded, .timerStarted, .timerFired, .ownerChanged, .stalled,
+            .variable, .swapped, .deleted:
+            .settled
+        }
+    }
+
+    private func judge(_ refusal: CommandRejection) -> Verdict {
+        switch refusal {
+        case .staleEpoch, .runEnded, .unknownRun, .runStalled:
+            runtime.lost(self)
+            return .settled
+        case .superseded, .limitExceeded(.stateByteCount, _, _), .limitExceeded(.runningCount, _, _):
+            return .again
+        case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .unknownTimer, .timerNotDue:
+            guard isRunning else {
+                runtime.log(id, "cannot conclude: \(refusal)")
+                runtime.lost(self)
+                return .settled
+            }
+            if case .positionConflict = refusal {
+                stall("determinism violation: \(refusal)")
+            } else {
+                fail("\(refusal)")
+            }
+            return .settled
+        }
+    }
+}
+
+extension Command {
+    /// The place in the run's history that the command would fill.
+    fileprivate var recordedPosition: UInt32? {
+        switch self {
+        case .checkpoint(let checkpoint): checkpoint.position
+        case .timerStart(let timer): timer.position
+        case .signalWait(let wait): wait.position
+        case .delegation(let delegation): delegation.position
+        default: nil
+        }
+    }
+}
+
+func tooLarge(_ what: String, _ byteCount: Int, _ byteCountMax: Int) -> String {
+    "the \(what) has \(byteCount) bytes; at most \(byteCountMax) are allowed"
+}

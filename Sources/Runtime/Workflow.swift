@@ -1,0 +1,81 @@
+import RaftoralBase
+import RaftoralModel
+
+/// A workflow as a type: whoever starts it knows its input, its result and its errors.
+///
+/// ```swift
+/// struct Greeting: Workflow {
+///     let translator: Translator
+///
+///     func run(_ name: String, _ context: Context<Self>) async throws -> String {
+///         try await context.step("translate") { try await translator.greeting(for: name) }
+///     }
+/// }
+/// ```
+///
+/// What it needs is handed to its initializer. `run` has to take the same way whenever it is replayed: everything that could differ
+/// belongs into steps of the context.
+public protocol Workflow: Sendable {
+    associatedtype Input: Codable & Sendable
+    associatedtype Output: Codable & Sendable
+    /// Errors of `run` and its steps that callers tell apart. They arrive as they were thrown, and a step that throws one is not tried
+    /// again: it is an answer, like a declined card. All other errors are tried again, and arrive as text.
+    associatedtype Failure: Error & Codable = Never
+    /// What the run reports while it continues: `Context.report`.
+    associatedtype Progress: Codable & Sendable = Never
+
+    /// By which the cluster knows it. The name of the type, unless said otherwise.
+    static var workflowType: String { get }
+    /// From 1. Runs continue with the version that they began with: keep it registered, and give changed steps a new one.
+    static var version: UInt32 { get }
+
+    func run(_ input: Input, _ context: TypedWorkflowContext<Self>) async throws -> Output
+}
+
+extension Workflow {
+    // Names for use within workflows, which collide with nothing elsewhere.
+    public typealias Context<W: Workflow> = TypedWorkflowContext<W>
+    public typealias Signal<Value: Codable & Sendable> = WorkflowSignal<Value>
+    public typealias Query<Value: Codable & Sendable> = QueryDefinition<Value>
+    public typealias Update<Input: Codable & Sendable, Output: Codable & Sendable> = UpdateDefinition<Input, Output>
+
+    public static var workflowType: String { "\(Self.self)" }
+    public static var version: UInt32 { 1 }
+}
+
+/// The context of a workflow that is a type. The bodies of its steps run on other threads than the event loop, so that they may block,
+/// unless they are given to the loop.
+public final class TypedWorkflowContext<W: Workflow>: WorkflowContext, @unchecked Sendable {
+    init(_ context: WorkflowContext) { super.init(context, bodyExecutor: .threadPool) }
+
+    /// Records how far the run has come. Clients follow it by `StartedWorkflow.progress`, or by queries named `progress`.
+    @concurrent
+    public func report(_ progress: W.Progress) async throws {
+        _ = try await record(variable: WorkflowRun.progressKey, progress)
+    }
+}
+
+/// Something that a run can be told while it continues. Declare it once, for those who send it and for the workflow that waits for it:
+///
+/// ```swift
+/// static let approval = Signal<Approval>("approval")
+/// ```
+public struct WorkflowSignal<Value: Codable & Sendable>: Sendable {
+    public let name: String
+    public init(_ name: String) { self.name = name }
+}
+
+/// Records errors of one type as they are.
+struct TypedErrors: Sendable {
+    private let encoding: @Sendable (any Error) -> Payload?
+    private let decoding: @Sendable (Payload) -> (any Error)?
+
+    init<Failure: Error & Codable>(_ type: Failure.Type) {
+        encoding = { error in (error as? Failure).flatMap { try? JSON.encode($0) } }
+        decoding = { try? JSON.decode(type, $0) }
+    }
+
+    /// Nil for errors of other types.
+    func encode(_ error: any Error) -> Payload? { encoding(error) }
+    func decode(_ payload: Payload) -> (any Error)? { decoding(payload) }
+}

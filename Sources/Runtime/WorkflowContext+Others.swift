@@ -1,0 +1,131 @@
+import RaftoralBase
+import RaftoralModel
+
+// What a run gets from others: signals, and the results of activities and children.
+extension WorkflowContext {
+    // MARK: - Signals
+
+    /// The oldest signal that the run has not asked for yet; waits durably for one when there is none.
+    @concurrent
+    public func next<Value>(_ signal: WorkflowSignal<Value>) async throws -> Value {
+        guard let value = try await receive(signal, durationMilliseconds: 0) else {
+            throw WorkflowFailure("no signal \"\(signal.name)\" came")
+        }
+        return value
+    }
+
+    /// As `next(_:)`, but for `duration` at most. Nil: none has come.
+    @concurrent
+    public func next<Value>(_ signal: WorkflowSignal<Value>, within duration: Duration) async throws -> Value? {
+        try await receive(signal, durationMilliseconds: max(1, duration.milliseconds))
+    }
+
+    private func receive<Value>(_ signal: WorkflowSignal<Value>, durationMilliseconds: UInt64) async throws -> Value? {
+        let record = try await awaited(.signal, signal.name) { run, epoch, position in
+            .signalWait(
+                .init(
+                    run: run, epoch: epoch, position: position, key: signal.name,
+                    durationMilliseconds: durationMilliseconds))
+        }
+        return try record.value.map { try read($0, "signal", signal.name) }
+    }
+
+    // MARK: - Activities
+
+    /// Has an SDK worker, in whatever language, execute an activity.
+    ///
+    /// - Parameters:
+    ///   - queue: the task queue that the worker polls.
+    ///   - timeout: for which one attempt may take.
+    ///   - heartbeat: an attempt whose worker reports nothing for this long has failed. Nil: workers need not report.
+    ///   - retry: as the cluster repeats it. Errors that the worker marks as final are not repeated.
+    /// Throws `StepFailed` when it failed for good.
+    @concurrent
+    public func activity<Output: Decodable & Sendable>(
+        _ name: String, on queue: String, _ input: some Encodable & Sendable,
+        returning output: Output.Type = Output.self,
+        timeout: Duration = .seconds(60), heartbeat: Duration? = nil, retry: RetryPolicy = .untilItSucceeds
+    ) async throws -> Output {
+        let payload = try JSON.encode(input)
+        let record = try await awaited(.activity, name) { run, epoch, position in
+            .delegation(
+                .init(
+                    run: run, epoch: epoch, position: position, key: name, type: name, taskQueue: queue, input: payload,
+                    attemptMilliseconds: max(1, timeout.milliseconds),
+                    attemptCountMax: retry.attemptCountMax == .max ? 0 : retry.attemptCountMax,
+                    initialBackoffMilliseconds: max(1, retry.initialBackoff.milliseconds),
+                    backoffFactor: max(1, retry.backoffFactor), backoffMillisecondsMax: retry.backoffMax.milliseconds,
+                    totalMilliseconds: retry.durationMax.map { max(1, $0.milliseconds) } ?? 0,
+                    heartbeatMilliseconds: heartbeat.map { max(1, $0.milliseconds) } ?? 0))
+        }
+        return try result(of: record, nil)
+    }
+
+    // MARK: - Children
+
+    /// Starts a workflow as a child of this one, and waits for its result. It ends with its parent. Errors of its type `Failure` are
+    /// thrown as they are, others as `StepFailed`.
+    ///
+    /// - Parameter id: the child's workflow id. One run of an id at a time.
+    @concurrent
+    public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String) async throws -> C.Output {
+        try await child(
+            C.workflowType, version: C.version, on: "raftoral/functions", input, id: id, TypedErrors(C.Failure.self))
+    }
+
+    /// As `child(_:_:id:)`, for a workflow that SDK workers execute.
+    @concurrent
+    public func child<Output: Decodable & Sendable>(
+        _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
+        returning output: Output.Type = Output.self
+    ) async throws -> Output {
+        try await child(type, version: 0, on: queue, input, id: id, nil)
+    }
+
+    /// One child for each input, all at the same time. Returns their results in the order of the inputs.
+    @concurrent
+    public func children<C: Workflow>(
+        _ workflow: C.Type, _ inputs: [C.Input], id: (C.Input) -> String
+    ) async throws -> [C.Output] {
+        try await withThrowingTaskGroup(of: (Int, C.Output).self) { group in
+            for (place, input) in inputs.enumerated() {
+                let id = id(input)
+                group.addTask { (place, try await self.child(workflow, input, id: id)) }
+            }
+            var results: [Int: C.Output] = [:]
+            for try await (place, result) in group { results[place] = result }
+            return inputs.indices.compactMap { results[$0] }
+        }
+    }
+
+    private func child<Output: Decodable & Sendable>(
+        _ type: String, version: UInt32, on queue: String, _ input: some Encodable & Sendable, id: String,
+        _ errors: TypedErrors?
+    ) async throws -> Output {
+        let payload = try JSON.encode(input)
+        let record = try await awaited(.child, id) { run, epoch, position in
+            .delegation(
+                .init(
+                    run: run, epoch: epoch, position: position, key: id, workflowID: id, type: type, version: version,
+                    taskQueue: queue, input: payload))
+        }
+        return try result(of: record, errors)
+    }
+
+    // MARK: - Values
+
+    private func result<Output: Decodable>(of record: HistoryEvent, _ errors: TypedErrors?) throws -> Output {
+        guard record.failure.isEmpty, let value = record.value else {
+            throw record.value.flatMap { errors?.decode($0) }
+                ?? StepFailed(step: record.key, attempts: record.attempt, message: record.failure)
+        }
+        return try read(value, "\(record.kind)", record.key)
+    }
+
+    /// A value that others have made. One that does not fit is their mistake, and no reason to stall.
+    func read<Value: Decodable>(_ payload: Payload, _ kind: String, _ name: String) throws -> Value {
+        do { return try JSON.decode(Value.self, payload) } catch {
+            throw WorkflowFailure("the value of the \(kind) \"\(name)\" does not fit: \(JSON.explain(error))")
+        }
+    }
+}

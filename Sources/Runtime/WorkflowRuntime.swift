@@ -1,0 +1,270 @@
+import DequeModule
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+/// What became of a proposal.
+public enum ProposalOutcome: Equatable, Sendable {
+    /// Applied to this node's machine, with what it came to.
+    case applied(CommandResult)
+    /// Not proposed, or its fate is unknown. It may be proposed again.
+    case failed(CommandError)
+}
+
+/// Executes the runs that this life of this node owns. Confined to the loop.
+///
+/// It follows the machine: whatever effects say, what it does depends on what the machine holds when it is notified. So it
+/// does not matter whether effects come one by one or after a whole batch has been applied.
+public final class WorkflowRuntime {
+    private let ownLimits: WorkflowLimits
+    let clock: any Clock
+    let scheduler: RunScheduler
+    /// Runs bodies of steps off the loop; nil: they stay on it.
+    let stepExecutor: (any TaskExecutor)?
+    let propose: (Command, @escaping (ProposalOutcome) -> Void) -> Void
+
+    private let node: NodeID
+    private let incarnation: Incarnation
+    private var runs: any FunctionRuns
+    private var registry: WorkflowRegistry
+    private var random: SeededRandom
+    private var isStopped = false
+    private var executions: [RunID: RunExecution] = [:]
+    private var queue: Deque<RunID> = []
+    private var queued: Set<RunID> = []
+    private var unregistered: Set<RunID> = []
+    /// Executions that only waited for the cluster when they were last looked at.
+    private var resting = ChunkedSortedSet<RunID>()
+    /// Runs whose place went to another run while they only wait.
+    private var parked: Set<RunID> = []
+
+    /// Hears of what only this node can tell: why a run does not advance here.
+    public var onMessage: ((RunID, String) -> Void)?
+    /// Hears when runs begin to wait because as many execute as may.
+    public var onFull: (() -> Void)?
+    /// Hears of calls of a context that did nothing, because they were made where they cannot be.
+    public var onMisuse: ((RunID, String) -> Void)?
+    /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
+    var onRest: ((RunExecution) -> Void)?
+    /// Executions that wait for other runs. They hold no place: those runs may need it.
+    private var waitingForRuns: Set<RunID> = []
+    private var isFull = false
+    /// Tasks of executions that have not ended yet, those of stopped executions included.
+    public private(set) var taskCount = 0
+
+    /// `propose` gets a command into the group's log and calls back on the loop, at once or later. It is given the
+    /// same command again when that fails.
+    public init(
+        node: NodeID, incarnation: Incarnation, runs: any FunctionRuns, registry: WorkflowRegistry,
+        executor: any LoopExecutor, stepExecutor: (any TaskExecutor)? = nil, clock: any Clock, random: SeededRandom,
+        limits: WorkflowLimits = WorkflowLimits(),
+        propose: @escaping (Command, @escaping (ProposalOutcome) -> Void) -> Void
+    ) {
+        self.node = node
+        self.incarnation = incarnation
+        self.runs = runs
+        self.registry = registry
+        self.clock = clock
+        self.random = random
+        ownLimits = limits
+        self.propose = propose
+        self.stepExecutor = stepExecutor
+        scheduler = RunScheduler(loop: executor, jobCountPerTurnMax: limits.jobCountPerTurnMax)
+    }
+
+    /// The machine refuses what is above its own, once it has any.
+    var limits: WorkflowLimits { runs.replicatedLimits ?? ownLimits }
+
+    /// What the machine's effects ask of this node. Effects of entries that were applied before this life of the
+    /// node owned the run ask nothing.
+    public func handle(_ effects: [Effect]) {
+        guard !isStopped else { return }
+        for effect in effects {
+            switch effect {
+            case .execute(let run), .ended(let run), .ownerChanged(let run, _, _), .stalled(let run),
+                .forgotten(let run):
+                reconcile(run)
+            case .checkpointRecorded(let run, let position): executions[run]?.recordEvent(at: position)
+            case .completed(let run, let position):
+                executions[run]?.recordEvent(at: position)
+                if parked.contains(run) { reconcile(run) }
+            case .cancelRequested(let run):
+                executions[run]?.cancelRequested()
+                if parked.contains(run) { reconcile(run) }
+            case .waiting(let run): executions[run]?.cameToRest()
+            }
+        }
+        startQueued()
+    }
+
+    /// Takes up what the machine says this life of the node owns: after a machine has been restored.
+    public func resume() {
+        guard !isStopped else { return }
+        for run in runs.runs(ownedBy: node, limit: .max) where run.ownerIncarnation == incarnation { reconcile(run.id) }
+        startQueued()
+    }
+
+    /// Other runs take the place of those so far: the group's snapshot came from another node.
+    public func replace(_ runs: any FunctionRuns) {
+        // An execution has read from the machine that goes; replay on the new one brings it to the same place.
+        dropAll()
+        self.runs = runs
+        resume()
+    }
+
+    /// Registers more workflows; runs that waited for them start.
+    public func register(_ change: (inout WorkflowRegistry) -> Void) {
+        change(&registry)
+        let waiting = unregistered.ordered()
+        unregistered.removeAll()
+        for run in waiting { reconcile(run) }
+        startQueued()
+    }
+
+    /// Ends every execution without a word to the cluster. Runs stay owned by this node until another takes over.
+    public func stop() {
+        isStopped = true
+        dropAll()
+    }
+
+    private func dropAll() {
+        for run in executions.keys.ordered() { drop(run) }
+        queue.removeAll()
+        queued.removeAll()
+        unregistered.removeAll()
+        parked.removeAll()
+    }
+
+    /// True when no run does anything until time passes, or others bring something.
+    package var isAtRest: Bool { queue.isEmpty && executions.values.allSatisfy(\.isAtRest) }
+
+    public var executingRunCount: Int { executions.count }
+    public var queuedRunCount: Int { queued.count }
+    public var parkedRunCount: Int { parked.count }
+
+    /// Why a run that this node owns does not execute here; nil when it does, or is none of this node's.
+    public func waitingReason(of id: RunID) -> String? {
+        if unregistered.contains(id), let run = runs.run(id) {
+            return "workflow \"\(run.type)\" version \(run.version) is not registered on node \(node)"
+        }
+        if parked.contains(id) { return "waits for a timer, a signal or others, without a place to execute" }
+        return queued.contains(id) ? "waits for one of \(limits.executingRunCountMax) places to execute" : nil
+    }
+
+    // MARK: - Executions
+
+    private func isMine(_ run: WorkflowRun) -> Bool {
+        run.status == .running && run.owner == node && run.ownerIncarnation == incarnation && run.stalled.isEmpty
+            && run.isDue
+    }
+
+    /// Makes what this node does about the run what the machine says.
+    private func reconcile(_ id: RunID) {
+        let run = runs.run(id).flatMap { isMine($0) ? $0 : nil }
+        if let execution = executions[id] {
+            if let run, run.epoch == execution.epoch { return }
+            drop(id)
+        }
+        unregistered.remove(id)
+        parked.remove(id)
+        guard run != nil, queued.insert(id).inserted else { return }
+        queue.append(id)
+    }
+
+    private func startQueued() {
+        while !queue.isEmpty, makePlace(), let id = queue.popFirst() {
+            queued.remove(id)
+            guard let run = runs.run(id), isMine(run), executions[id] == nil else { continue }
+            guard let definition = registry.definition(type: run.type, version: run.version) else {
+                unregistered.insert(id)
+                if let reason = waitingReason(of: id) { log(id, reason) }
+                continue
+            }
+            let execution = RunExecution(run: run, runtime: self, errors: definition.errors)
+            executions[id] = execution
+            taskCount += 1
+            execution.start(definition)
+        }
+        let wasFull = isFull
+        isFull = !queue.isEmpty
+        if isFull, !wasFull { onFull?() }
+    }
+
+    private func drop(_ id: RunID) {
+        resting.remove(id)
+        waitingForRuns.remove(id)
+        executions.removeValue(forKey: id)?.stop()
+    }
+
+    /// True when one more run can execute, if need be instead of one that only waits.
+    private func makePlace() -> Bool {
+        if executions.count - waitingForRuns.count < max(1, limits.executingRunCountMax) { return true }
+        while let id = resting.first {
+            resting.remove(id)
+            guard executions[id]?.onlyWaits == true else { continue }
+            drop(id)
+            parked.insert(id)
+            return true
+        }
+        return false
+    }
+
+    // MARK: - Called by executions
+
+    /// The machine says that the execution's epoch is over, or the run is.
+    func lost(_ execution: RunExecution) {
+        guard executions[execution.id] === execution else { return }
+        drop(execution.id)
+        startQueued()
+    }
+
+    func rested(_ execution: RunExecution) {
+        guard executions[execution.id] === execution else { return }
+        resting.insert(execution.id)
+        startQueued()
+    }
+
+    func gavePlaceBack(_ execution: RunExecution) {
+        guard executions[execution.id] === execution else { return }
+        waitingForRuns.insert(execution.id)
+        startQueued()
+    }
+
+    /// At once, though others may have all the places: it has begun already.
+    func tookPlaceAgain(_ execution: RunExecution) {
+        guard executions[execution.id] === execution else { return }
+        waitingForRuns.remove(execution.id)
+    }
+
+    func taskEnded() { taskCount -= 1 }
+
+    func reportMisuse(_ run: RunID, _ kind: HistoryEventKind, _ key: String, _ misuse: WorkflowMisuse) {
+        onMisuse?(run, "the \(kind) \"\(key)\" was not run: \(misuse)")
+    }
+
+    /// Workflow code that has the loop at the moment, as any thread may ask.
+    package var loopOccupant: @Sendable () -> LoopOccupant? { { [scheduler] in scheduler.loopOccupant } }
+
+    func log(_ run: RunID, _ message: String) { onMessage?(run, message) }
+
+    func randomNumber() -> UInt64 { random.next() }
+
+    /// 10 ms, doubling up to 1.28 s, less up to a half of it drawn by lot: when the leader is gone, many wait.
+    func proposalBackoff(failures: Int) -> Nanoseconds {
+        let longest = Nanoseconds.milliseconds(10) << UInt64(min(failures, 7))
+        return longest - random.next() % (longest / 2)
+    }
+
+    /// A failure or reason as the machine takes it: not too long, and without NUL, where texts of the log end.
+    func bounded(_ whole: String) -> String {
+        let text = whole.utf8.contains(0) ? whole.replacing("\0", with: " ") : whole
+        if text.isEmpty { return "unknown" }
+        guard text.utf8.count > limits.failureByteCountMax else { return text }
+        // Cut at a character's start, which `decoding` would otherwise replace by something longer.
+        var end = text.utf8.index(text.startIndex, offsetBy: limits.failureByteCountMax)
+        while end > text.startIndex, end.samePosition(in: text.unicodeScalars) == nil {
+            end = text.utf8.index(before: end)
+        }
+        return String(text[..<end])
+    }
+}

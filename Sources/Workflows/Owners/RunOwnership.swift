@@ -1,0 +1,144 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralMessages
+import RaftoralModel
+import RaftoralRuntime
+
+/// Decides which node executes each Swift run, and executes those of this node.
+///
+/// It compares states and does not follow events: a run whose owner is gone gets another one, and a run that this node owns from an
+/// earlier incarnation is claimed for this one.
+final class RunOwnership {
+    /// A start applies its log once more. An earlier incarnation has logged the failures that are older than this.
+    private static let recentFailureMilliseconds: Int64 = 60_000
+
+    let runtime: WorkflowRuntime
+    private let group: any Group
+    private let node: NodeContext
+    private let machine: EngineMachine
+    private var losses = OwnerLosses()
+    /// Runs for which this node has proposed another owner.
+    private var claimsInFlight: Set<RunID> = []
+
+    init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
+        let (node, environment) = (group.node, group.node.environment)
+        (self.group, self.node, self.machine) = (group, node, machine)
+        runtime = WorkflowRuntime(
+            node: node.id, incarnation: node.incarnation, runs: machine, registry: registry,
+            executor: environment.executor,
+            stepExecutor: environment.stepExecutor, clock: environment.workflowClock ?? node.clock,
+            random: SeededRandom(seed: node.random.next()), limits: node.limits.workflow
+        ) { command, completion in
+            group.propose(command) { result in
+                switch result {
+                case .success(let answer): completion(.applied(answer))
+                // It would be too large the next time, too: the run must not try indefinitely.
+                case .failure(.tooLarge(let reason)): completion(.applied(.refused(.invalid(reason))))
+                case .failure(let failure): completion(.failed(failure))
+                }
+            }
+        }
+        func logger(_ message: StaticString) -> (RunID, String) -> Void {
+            { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }
+        }
+        runtime.onMessage = logger("a run does not advance")
+        runtime.onMisuse = logger("a call of a workflow did nothing")
+        runtime.onFull = {
+            node.log(
+                .warning, "runs wait for a place to execute",
+                ["executing": "\(node.limits.workflow.executingRunCountMax)", "limit": "workflow.executingRunCountMax"])
+        }
+    }
+
+    private var limits: NodeLimits { node.limits.node }
+
+    func handle(_ effects: [Effect]) {
+        runtime.handle(effects)
+        for effect in effects {
+            losses.record(effect, machine)
+            switch effect {
+            case .ended(let run): logFailure(of: run)
+            case .ownerChanged: node.reconcileSoon()
+            default: continue
+            }
+        }
+    }
+
+    func didInstallSnapshot() {
+        runtime.replace(machine)
+        losses = OwnerLosses()
+    }
+
+    private func logFailure(of id: RunID) {
+        guard let run = machine.run(id), run.owner == node.id, run.status == .failed || run.status == .timedOut,
+            node.clock.wallMilliseconds &- run.endedMilliseconds < Self.recentFailureMilliseconds
+        else { return }
+        node.log(
+            .warning, "a workflow has failed", of: run,
+            ["type": "\(run.type)", "status": "\(run.status)", "reason": "\(run.failure.prefix(500))"])
+    }
+
+    // MARK: - Owners
+
+    func reconcile(now: Nanoseconds) {
+        guard node.phase == .running, group.leader != .none, group.takesCommands else { return }
+        if !group.isRemoved { claimOwnRuns() }
+        if group.isLeader { reassignRuns(now: now) }
+    }
+
+    /// The new epoch makes the engine refuse whatever an earlier incarnation still has in flight.
+    private func claimOwnRuns() {
+        guard claimsInFlight.count < limits.claimBatchCountMax else { return }
+        let unclaimed = machine.engine.functions(
+            ownedBy: node.id, except: node.incarnation, limit: limits.claimBatchCountMax)
+        for run in unclaimed where !claimsInFlight.contains(run.id) { changeOwner(of: run, to: node.id) }
+    }
+
+    /// A run advances when its owner applies what it has recorded, so the owner has to answer, and its disk has to take the log.
+    private func reassignRuns(now: Nanoseconds) {
+        // A new leader has to hear from every member first.
+        let timeout = Nanoseconds.milliseconds(limits.ownerFailureMilliseconds)
+        guard now >= group.leadingSince + timeout else { return }
+        let able = group.members.filter { group.failureTime(of: $0) < timeout }
+        guard !able.isEmpty else { return }
+        for owner in machine.engine.functionOwners where !able.contains(owner) {
+            guard claimsInFlight.count < limits.claimBatchCountMax else { return }
+            let failure = group.failureTime(of: owner)
+            for run in machine.runs(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count)
+            where !claimsInFlight.contains(run.id) && mayLose(run, after: failure) {
+                changeOwner(of: run, to: able[Int(run.id.index.rawValue % UInt64(able.count))])
+            }
+        }
+    }
+
+    /// A run that has lost owners in its present step is moved late: its step may be what blocks or ends them, and would
+    /// take down the next one, too. Meanwhile the owner may come back.
+    private func mayLose(_ run: WorkflowRun, after failure: Nanoseconds) -> Bool {
+        let patience = losses.patience(for: run.id, limits)
+        if failure >= patience || !group.isMember(run.owner) { return true }
+        if losses.isNew(run.id) {
+            node.log(
+                .warning,
+                "a run stays with its failed owner: it has lost others in the same step, which may block them",
+                of: run,
+                [
+                    "owner": "\(run.owner)", "lost": "\(losses.count(of: run.id))",
+                    "movesAfterSeconds": "\(patience / 1_000_000_000)",
+                ])
+        }
+        return false
+    }
+
+    private func changeOwner(of run: WorkflowRun, to owner: NodeID) {
+        // Another node claims the run for its present incarnation itself.
+        let change = Command.OwnerChange(
+            run: run.id, oldOwner: run.owner, newOwner: owner,
+            newOwnerIncarnation: owner == node.id ? node.incarnation : 0,
+            reason: .nodeFailure, epoch: run.epoch)
+        claimsInFlight.insert(run.id)
+        node.log(
+            .info, "changing owner", of: run, ["from": "\(run.owner)", "to": "\(owner)", "reason": "\(change.reason)"])
+        // Whatever the answer, the next pass sees the state.
+        group.propose(.ownerChange(change)) { [self] _ in claimsInFlight.remove(change.run) }
+    }
+}

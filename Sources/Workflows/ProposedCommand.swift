@@ -1,0 +1,72 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+/// A command of this node on its way through the log, and then its result.
+final class ProposedCommand {
+    enum Content: Equatable {
+        /// Of Raftoral's own API, or of a Swift workflow.
+        case own(Command)
+        case execution(ExecutionCommand, offers: [TaskOffer])
+    }
+
+    /// Saves this node's machine from decoding the entry, which is a tenth of all work. Nil when a text may have a NUL, which the
+    /// log does not carry.
+    let content: Content?
+    var commandResult: CommandResult?
+    var executionResult: ExecutionResult?
+
+    init(_ content: Content?) { self.content = content }
+}
+
+extension ProposedCommand.Content {
+    init?(_ payload: ArraySlice<UInt8>) {
+        guard let command = payload.withUnsafeBytes({ try? Command(decoding: $0) }) else { return nil }
+        guard case .execution(let input) = command else {
+            self = .own(command)
+            return
+        }
+        guard let inner = try? ExecutionCommand(stored: input.command) else { return nil }
+        self = .execution(inner, offers: input.offers.compactMap { try? TaskOffer(decoding: $0) })
+    }
+}
+
+extension Group {
+    func propose(_ command: Command, completion: @escaping (Result<CommandResult, CommandError>) -> Void) {
+        let proposal = ProposedCommand(command.isFreeOfNUL ? .own(command) : nil)
+        propose(command.encoded(), proposal, byteCountMax: node.limits.node.commandByteCountMax) { outcome in
+            // A peer may send a command of the engine within one of this kind.
+            let result = proposal.commandResult ?? proposal.executionResult.map { _ in .recorded }
+            completion(outcome.flatMap { result.map { .success($0) } ?? .failure(.unreadable) })
+        }
+    }
+
+    /// Precondition: no text of the command has a NUL.
+    package func propose(
+        _ command: ExecutionCommand, offers: [TaskOffer] = [],
+        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
+        let proposal = ProposedCommand(.execution(command, offers: offers))
+        let payload = Command.execution(.init(command: command.encoded(), offers: offers.map { $0.encoded() }))
+            .encoded()
+        let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
+        let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
+        propose(payload, proposal, byteCountMax: byteCountMax) { outcome in
+            completion(outcome.flatMap { proposal.executionResult.map { .success($0) } ?? .failure(.unreadable) })
+        }
+    }
+}
+
+extension Command {
+    /// Checked for the frequent commands only.
+    fileprivate var isFreeOfNUL: Bool {
+        switch self {
+        case .checkpoint: true
+        case .variablePut(let put): !put.key.utf8.contains(0) && !put.requestID.utf8.contains(0)
+        default: false
+        }
+    }
+}

@@ -1,0 +1,115 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralModel
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// What callers send to a run. It becomes the same commands as the calls of Temporal's clients.
+extension WorkflowService {
+    func signal(_ call: any ServiceCall, _ request: SignalWorkflowRequest) {
+        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the signal's name is empty") }
+        let texts = [request.name, request.requestID]
+        guard accept(texts, request.value, call) else { return }
+        send(to: request.workflowID, request.runID, call, SignalWorkflowResponse()) { execution in
+            .signal(
+                .init(
+                    request: Temporal.SignalWorkflowExecutionRequest(
+                        workflowExecution: execution, signalName: request.name,
+                        input: (request.value ?? .null).list, identity: "raftoral", requestID: request.requestID)))
+        }
+    }
+
+    func cancel(_ call: any ServiceCall, _ request: CancelWorkflowRequest) {
+        guard accept([request.reason], nil, call) else { return }
+        send(to: request.workflowID, request.runID, call, CancelWorkflowResponse()) { execution in
+            .cancel(
+                .init(
+                    request: Temporal.RequestCancelWorkflowExecutionRequest(
+                        workflowExecution: execution, identity: "raftoral", reason: request.reason)))
+        }
+    }
+
+    func terminate(_ call: any ServiceCall, _ request: TerminateWorkflowRequest) {
+        find(request.workflowID, request.runID, call) { run in
+            func respond(_ run: Execution) {
+                call.respond(TerminateWorkflowResponse(runID: run.id, status: run.state.status.short))
+            }
+            guard run.isRunning else { return respond(run) }
+            let reason = request.reason.replacing("\0", with: "\u{FFFD}")
+            do throws(CommandRejection) { try workflows.engine.limits.require(failure: reason) } catch {
+                return call.fail(error.status)
+            }
+            if let outline = run.outline {
+                node.log(.info, "terminating a run", of: outline, ["owner": "\(outline.owner)"])
+            }
+            let command = Temporal.TerminateWorkflowExecutionRequest(
+                workflowExecution: run.execution, reason: reason, identity: "raftoral")
+            workflows.dispatcher.propose(.terminate(.init(request: command))) { result in
+                if case .failure(let failure) = result { return call.fail(failure) }
+                // The run may have ended otherwise meanwhile, or have continued as new.
+                runs.find(.index(run.id.index), for: call) { ended in
+                    let goesOn = ended.isRunning || request.runID == nil && ended.nextRunID != nil
+                    if !goesOn { respond(ended) } else if !call.isCancelled { terminate(call, request) }
+                }
+            }
+        }
+    }
+
+    func query(_ call: any ServiceCall, _ request: QueryWorkflowRequest) {
+        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the query's name is empty") }
+        find(request.workflowID, request.runID, call) { run in
+            guard let function = run.function else {
+                return call.fail(
+                    .failedPrecondition,
+                    "a worker executes workflow '\(run.request.workflowID)': ask it with 'temporal workflow query'")
+            }
+            call.respond(QueryWorkflowResponse(value: function.published(request.name)))
+        }
+    }
+
+    func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {
+        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
+        let texts = [request.name, request.requestID]
+        let byteCountMax = node.limits.workflow.identifierByteCountMax
+        guard texts.allSatisfy({ $0.utf8.count <= byteCountMax }) else {
+            return call.fail(
+                .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
+        }
+        guard accept(texts, request.input, call) else { return }
+        find(request.workflowID, request.runID, call) { run in
+            let input = Temporal.Input(name: request.name, args: (request.input ?? .null).list)
+            let update = Temporal.UpdateWorkflowExecutionRequest(
+                workflowExecution: run.execution,
+                request: Temporal.Request(
+                    meta: Temporal.Meta(
+                        updateID: request.requestID.isEmpty ? node.makeRequestID() : request.requestID,
+                        identity: "raftoral"),
+                    input: input.encoded()))
+            TemporalService(workflows: workflows).awaitOutcome(call, of: update) { outcome in
+                UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure)
+            }
+        }
+    }
+
+    /// False: the call has failed.
+    private func accept(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
+        let byteCount = texts.reduce(payload?.byteCount ?? 0) { $0 + $1.utf8.count }
+        // Temporal's commands may be larger than this API allows.
+        guard byteCount <= node.limits.node.commandByteCountMax else {
+            call.fail(CommandError.tooLarge(byteCount: byteCount, byteCountMax: node.limits.node.commandByteCountMax))
+            return false
+        }
+        // Only calls within the process can have a NUL. The log would not carry it, but this node's engine would get it.
+        let hasNUL = texts.contains { $0.utf8.contains(0) }
+        return call.accept(unless: hasNUL ? "a text of the request has a NUL character in it" : nil)
+    }
+
+    private func send(
+        to workflowID: String, _ runID: RunID?, _ call: any ServiceCall, _ answer: any WireMessage,
+        _ command: @escaping (Temporal.WorkflowExecution) -> ExecutionCommand
+    ) {
+        find(workflowID, runID, call) { workflows.execute(command($0.execution), for: call) { _ in answer } }
+    }
+}

@@ -1,0 +1,52 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralTemporalMessages
+
+/// The leader proposes an entry for each run in which something is due: a timer, a timeout, or a message to another run.
+final class RunDeadlines {
+    private let group: any Group
+    private let machine: EngineMachine
+    private let runs: Runs
+    private let dispatcher: TaskDispatcher
+    private(set) var inFlightCount = 0
+
+    init(_ group: any Group, _ machine: EngineMachine, _ runs: Runs, _ dispatcher: TaskDispatcher) {
+        self.group = group
+        self.machine = machine
+        self.runs = runs
+        self.dispatcher = dispatcher
+    }
+
+    func advanceDueRuns() {
+        guard inFlightCount == 0, group.isLeader else { return }
+        let engine = machine.engine
+        // No run has the index 0: the command only brings the time.
+        if let due = engine.housekeepingMilliseconds, due <= group.milliseconds { advance(0, afterLookingUp: nil) }
+        guard let next = engine.nextDeadlineMilliseconds else { return }
+        let time = group.milliseconds
+        guard next <= time else { return }
+        let countMax = group.node.limits.node.timerBatchCountMax
+        for run in engine.dueRuns(at: time, limit: countMax) {
+            // Each child begins with an entry of its own.
+            let messageCount = engine.run(run)?.state.outboxWaitMilliseconds == 0 ? countMax : 1
+            let ids = engine.run(run)?.state.outbox.prefix(messageCount).map(engine.idToLookUp) ?? []
+            // The store answers in order, but later than entries without a lookup are proposed.
+            for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {
+                advance(run, afterLookingUp: id)
+            }
+        }
+    }
+
+    private func advance(_ run: LogIndex, afterLookingUp workflowID: String?) {
+        inFlightCount += 1
+        let advance = { [self] (former: FormerRun?) in
+            dispatcher.propose(.advance(.init(run: run, former: former))) { [self] _ in inFlightCount -= 1 }
+        }
+        guard let workflowID else { return advance(nil) }
+        runs.formerRun(workflowID) { [clock = group.node.clock] result in
+            if case .success(let former) = result { return advance(former) }
+            // The child waits for another lookup. The timers of its parent still have to fire.
+            _ = clock.schedule(after: .milliseconds(100)) { advance(nil) }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralModel
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Swift runs and their checkpoints in columns that SQL can read: for the views of a backup, and in the tables of release 0.1.0.
+package enum SwiftRunRows {
+    package static let runColumns = """
+        (run INTEGER PRIMARY KEY, workflow_id TEXT NOT NULL, type TEXT NOT NULL, version INTEGER NOT NULL,
+        status TEXT NOT NULL, status_code INTEGER NOT NULL, input_encoding TEXT NOT NULL, input BLOB NOT NULL,
+        request_id TEXT NOT NULL, started_ms INTEGER NOT NULL, owner INTEGER NOT NULL,
+        owner_incarnation INTEGER NOT NULL, epoch INTEGER NOT NULL, stalled TEXT NOT NULL,
+        ended_ms INTEGER NOT NULL, ended_index INTEGER NOT NULL, result_encoding TEXT, result BLOB,
+        failure TEXT NOT NULL, remembered INTEGER NOT NULL)
+        """
+    package static let recordColumns = """
+        (run INTEGER NOT NULL, position INTEGER NOT NULL, kind TEXT NOT NULL, kind_code INTEGER NOT NULL,
+        key TEXT NOT NULL, value_encoding TEXT, value BLOB, failure TEXT NOT NULL, attempt INTEGER NOT NULL,
+        epoch INTEGER NOT NULL, log_index INTEGER NOT NULL, time_ms INTEGER NOT NULL,
+        fire_at_ms INTEGER NOT NULL, pending INTEGER NOT NULL, PRIMARY KEY (run, position)) WITHOUT ROWID
+        """
+
+    /// - Parameter prefix: of the names of the tables `runs` and `records`.
+    package static func statements(_ run: WorkflowRun, isInMemory: Bool, prefix: String) -> [EngineTables.Statement] {
+        func columns(_ payload: Payload?) -> [StateValue] {
+            payload.map { [.text($0.encoding), .bytes($0.data)] } ?? [.null, .null]
+        }
+        func row(_ table: String, _ values: [StateValue]...) -> EngineTables.Statement {
+            let all = [.number(run.id.index.rawValue)] + values.joined()
+            return (
+                "INSERT OR REPLACE INTO \(prefix)\(table) VALUES (?\(String(repeating: ", ?", count: all.count - 1)))",
+                all
+            )
+        }
+        let first = row(
+            "runs",
+            [
+                .text(run.workflowID), .text(run.type), .integer(Int64(run.version)), .text("\(run.status)"),
+                .integer(Int64(run.status.rawValue)),
+            ], columns(run.input),
+            [
+                .text(run.requestID), .integer(run.startedMilliseconds), .number(run.owner.rawValue),
+                .number(run.ownerIncarnation.rawValue), .number(run.epoch.rawValue), .text(run.stalled),
+                .integer(run.endedMilliseconds), .number(run.endedIndex.rawValue),
+            ], columns(run.result), [.text(run.failure), .integer(isInMemory ? 1 : 0)])
+        return [first]
+            + run.records.map { record in
+                row(
+                    "records",
+                    [
+                        .integer(Int64(record.position)), .text("\(record.kind)"),
+                        .integer(Int64(record.kind.rawValue)),
+                        .text(record.key),
+                    ], columns(record.value),
+                    [
+                        .text(record.failure), .integer(Int64(record.attempt)), .number(record.epoch.rawValue),
+                        .number(record.index.rawValue), .integer(record.timeMilliseconds),
+                        .integer(record.fireAtMilliseconds), .integer(record.isPending ? 1 : 0),
+                    ])
+            }
+    }
+
+    // MARK: - Backups
+
+    static var backupViews: Tables {
+        var tables = Tables(creation: "", removal: "")
+        tables.describeInBackup = { database throws(StorageError) in try describeRuns(in: database) }
+        tables.descriptionRemoval = """
+            DROP VIEW IF EXISTS workflows; DROP VIEW IF EXISTS steps;
+            DROP TABLE IF EXISTS function_runs; DROP TABLE IF EXISTS function_records;
+            """
+        return tables
+    }
+
+    private static func describeRuns(in database: StateDatabase) throws(StorageError) {
+        // Release 0.1.0 keeps the two tables when it restores a backup.
+        try database.run(
+            """
+            DROP TABLE IF EXISTS function_runs; DROP TABLE IF EXISTS function_records;
+            CREATE TABLE function_runs \(runColumns); CREATE TABLE function_records \(recordColumns);
+            CREATE VIEW workflows AS SELECT
+                run, workflow_id, type, version, status, CAST(input AS TEXT) AS input, CAST(result AS TEXT) AS result,
+                failure, datetime(started_ms / 1000, 'unixepoch') AS started,
+                iif(ended_ms > 0, datetime(ended_ms / 1000, 'unixepoch'), NULL) AS ended, owner, request_id
+                FROM function_runs;
+            CREATE VIEW steps AS SELECT
+                run, workflow_id, position, kind, key AS step, CAST(value AS TEXT) AS value,
+                function_records.failure AS failure, attempt, pending, datetime(time_ms / 1000, 'unixepoch') AS time
+                FROM function_records JOIN function_runs USING (run);
+            """)
+        var page: [EngineTables.Row] = []
+        repeat {
+            let last = StateValue.number(page.last?.index.rawValue ?? 0)
+            page = try EngineTables.runs(where: "run > ? ORDER BY run LIMIT 500", [last], in: database)
+            for row in page where (try? ExecutionState(stored: row.state))?.function != nil {
+                let run: WorkflowRun?
+                do {
+                    run = try Execution(row.decoded(withEventsIn: database), group: .firstWorkflows).wholeFunction
+                } catch let error as StorageError { throw error } catch { continue }
+                for row in run.map({ statements($0, isInMemory: true, prefix: "function_") }) ?? [] {
+                    try database.execute(row.sql, row.values)
+                }
+            }
+        } while !page.isEmpty
+    }
+}

@@ -1,0 +1,31 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+
+/// The limits and rules that decide what a command does are a part of a group's state, so that all replicas use the same ones. The
+/// leader brings the limits to those of its own configuration, and the rules to the cluster's protocol level.
+final class SettingsReconciler: GroupService {
+    private let group: any Group
+    private let machine: EngineMachine
+    private var isInFlight = false
+
+    init(_ group: any Group, _ machine: EngineMachine) {
+        self.group = group
+        self.machine = machine
+    }
+
+    func reconcile(now: Nanoseconds) {
+        let (node, engine, level) = (group.node, machine.engine, group.protocolLevel)
+        guard group.isLeader, node.phase == .running, !isInFlight, level >= Version.engineLevel else { return }
+        if !engine.uses(node.limits.workflow) {
+            node.log(.info, "changing the limits of a group to those of this node", ["group": "\(group.id)"])
+            let key = SipKey(low: node.random.next(), high: node.random.next())
+            let settings = MachineSettings(node.limits.workflow, requestKey: key)
+            isInFlight = true
+            group.propose(.settings(.init(encoded: settings.encoded()))) { [self] _ in isInFlight = false }
+        } else if level >= Version.rulesLevel, engine.rules.level < level, engine.formerRuns == nil {
+            isInFlight = true
+            group.propose(.raiseLevel(.init(level: level))) { [self] _ in isInFlight = false }
+        }
+    }
+}

@@ -1,0 +1,240 @@
+import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// A worker that gets a task if the command that it is named in leads to one.
+enum OfferedPoller {
+    case waiting(Poller)
+    /// Nobody knows whether the command was applied, and the worker waits no more, or for something else.
+    case released
+}
+
+// How tasks come to workers: by the command that schedules them when a worker waits already, else by a command of their own. The
+// worker is named by the request id of its poll, and gets the task when the entry is applied.
+extension TaskDispatcher {
+    private static let offerCountMax = 16
+
+    /// Another one for each command. That of a poll which may be passed on to the next leader begins with the id by which it is known
+    /// there.
+    private func requestID(for poller: Poller) -> String {
+        let id = node.makeRequestID()
+        return poller.call.callID.isEmpty ? id : poller.call.callID + "/" + id
+    }
+
+    // MARK: - By a command of its own
+
+    /// False: the task is gone, and the worker still waits.
+    func handOut(_ task: QueuedTask, to poller: Poller) -> Bool {
+        let requestID = requestID(for: poller)
+        let command: ExecutionCommand
+        switch task {
+        case .query(let number): return queries.handOut(number, to: poller)
+        case .workflow(let index):
+            guard let pending = engine.run(index)?.state.workflowTask, pending.startedIndex == 0 else { return false }
+            command = .startWorkflowTask(
+                .init(
+                    run: index, scheduledEventID: pending.scheduledEventID, attempt: pending.attempt,
+                    identity: poller.identity, requestID: requestID, isFromStickyQueue: poller.isSticky))
+        case .activity(let index, let scheduledEventID):
+            guard let activity = engine.run(index)?.activities.element(ofEvent: scheduledEventID), activity.isWaiting,
+                TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity) == poller.key
+            else { return false }
+            command = .startActivity(
+                .init(
+                    run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
+                    identity: poller.identity, requestID: requestID))
+        }
+        propose(command, requestID, for: poller) { [weak self] isKnown in
+            guard let self else { return }
+            if isLeading { enqueueAgain(task, mayStick: poller.isSticky, isFirst: true) }
+            if isKnown { pollAgain(poller) }
+        }
+        return true
+    }
+
+    /// The poller gets the task when the entry is applied.
+    /// - Parameter orElse: called when it has got nothing; `isKnown`: the poller still waits, because the task is somebody else's or
+    ///   over.
+    private func propose(
+        _ command: ExecutionCommand, _ requestID: String, for poller: Poller,
+        orElse: @escaping (_ isKnown: Bool) -> Void
+    ) {
+        offered[requestID] = .waiting(poller)
+        poller.isOffered = false
+        poller.isReclaiming = if case .reclaimTask = command { true } else { false }
+        group.propose(command) { [weak self] result in
+            guard let self, offered.removeValue(forKey: requestID) != nil else { return }
+            switch result {
+            case .success: orElse(true)
+            case .failure(let error):
+                if poller.call.callID.isEmpty { abandonOffer(requestID) }
+                poller.timer?.cancel()
+                poller.call.fail(error)
+                orElse(false)
+            }
+        }
+    }
+
+    /// The poll has got the task before, and has not heard of it. A former leader may yet find that poll dead, and give the task back:
+    /// an entry of its own makes a new token, and that without effect.
+    /// - Parameter orElse: called when the task is over, and the poll still waits.
+    func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
+        let requestID = requestID(for: poller)
+        propose(.reclaimTask(.init(token: token, requestID: requestID)), requestID, for: poller) { isKnown in
+            if isKnown { orElse() }
+        }
+    }
+
+    // MARK: - By the command that schedules it
+
+    /// Proposes the command with the workers that wait for the tasks which it may bring.
+    func propose(_ command: ExecutionCommand, completion: @escaping (Result<ExecutionResult, CommandError>) -> Void) {
+        let offers = takeOffers(for: command)
+        guard !offers.isEmpty else { return group.propose(command, completion: completion) }
+        group.propose(command, offers: offers) { [self] result in
+            settle(offers, isKnown: (try? result.get()) != nil)
+            completion(result)
+        }
+    }
+
+    /// The workers who wait for tasks that the command is about to bring. They are in no queue until `settle`.
+    private func takeOffers(for command: ExecutionCommand) -> [TaskOffer] {
+        guard isLeading else { return [] }
+        func workflowTask(of run: Execution?) -> [TaskQueueKey] {
+            guard let run, run.isRunning, run.state.workflowTask == nil else { return [] }
+            return [stickyQueue(of: run) ?? normalQueue(of: run)]
+        }
+        let keys: [TaskQueueKey]
+        switch command {
+        case .start(let start) where !start.request.requestEagerExecution:
+            keys = [TaskQueueKey(name: start.request.taskQueue?.name ?? "", kind: .workflow)]
+        case .signal(let signal):
+            let execution = signal.request.workflowExecution
+            keys = workflowTask(
+                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? ""))
+        case .endActivity(let end): keys = workflowTask(of: end.target.token.flatMap { engine.run($0.run) })
+        case .update(let asked):
+            let execution = asked.request.workflowExecution
+            keys = workflowTask(
+                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? ""))
+        case .advance(let advance): keys = workflowTask(of: engine.run(advance.run))
+        case .completeWorkflowTask(let completion):
+            keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
+                TaskQueueKey(name: $0, kind: .activity)
+            }
+        default: return []
+        }
+        return keys.compactMap { key in
+            guard let poller = takeFreePoller(of: key) else { return nil }
+            let offer = TaskOffer(
+                queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
+                identity: poller.identity, requestID: requestID(for: poller))
+            offered[offer.requestID] = .waiting(poller)
+            (poller.isOffered, poller.isReclaiming) = (true, false)
+            return offer
+        }
+    }
+
+    /// The command has been applied, or nobody knows. Workers who got nothing wait on.
+    private func settle(_ offers: [TaskOffer], isKnown: Bool) {
+        for offer in offers {
+            guard case .waiting(let poller)? = offered.removeValue(forKey: offer.requestID) else { continue }
+            if !isKnown { abandonOffer(offer.requestID) }
+            pollAgain(poller)
+        }
+    }
+
+    /// The command may be applied yet, if it ever is: as long as a leader looks for what became of it.
+    private func abandonOffer(_ requestID: String) {
+        offered[requestID] = .released
+        _ = node.clock.schedule(after: .seconds(60)) { [weak self] in
+            if case .released? = self?.offered[requestID] { self?.offered[requestID] = nil }
+        }
+    }
+
+    // MARK: - When the entry is applied
+
+    /// Polls of other nodes, and of an earlier life of this one, are theirs.
+    func handOut(_ token: TaskToken, _ requestID: String) {
+        switch offered.removeValue(forKey: requestID) {
+        case .waiting(let poller)? where poller.call.isCancelled:
+            if !injectedBugs.contains(.keepsTasksOfDeadPolls) { requeue(token) }
+        // The same entry, or one that was applied with it, may have ended the task.
+        case .waiting(let poller)?:
+            if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
+        case .released?: requeue(token)
+        case nil: if isLeading { claim(token, requestID) }
+        }
+    }
+
+    /// A former leader has handed the task out. Its poll may have come here already.
+    private func claim(_ token: TaskToken, _ requestID: String) {
+        let poll = RecentTasks.poll(of: requestID)
+        guard !poll.isEmpty else { return }
+        for queue in queues.values {
+            guard let poller = queue.pollers.first(where: { $0.call.callID == poll }) else { continue }
+            remove(poller)
+            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
+        }
+        recentTasks.add(token, of: poll, now: now)
+    }
+
+    /// With the queries that wait for such a task. Nil: the task is over.
+    func workflowTaskAnswer(
+        _ token: TaskToken, hasCache: Bool, beside otherByteCount: Int = 0
+    ) -> Temporal.PollWorkflowTaskQueueResponse? {
+        engine.run(token.run)?.workflowTaskAnswer(
+            token, hasCache: hasCache, queries: carriedQueries.queries(for: token), beside: otherByteCount)
+    }
+
+    /// False: the task is over.
+    private func give(_ token: TaskToken, to poller: Poller) -> Bool {
+        let queue = queues[poller.key]
+        let answer: [UInt8]?
+        if poller.key.kind == .workflow {
+            var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
+            if poller.isReclaiming { task?.queries = [:] }
+            // SDKs poll their own queue more while it has a backlog.
+            task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
+            answer = task?.encoded()
+        } else {
+            answer = engine.run(token.run)?.activityTaskAnswer(token)?.encoded()
+        }
+        guard let answer else { return false }
+        queue?.dispatched.count(now: now)
+        if poller.isOffered { queue?.added.count(now: now) }
+        poller.timer?.cancel()
+        if isLeading {
+            // One answer has one task: the worker has not heard of the other, which a former leader handed out.
+            if let other = recentTasks.take(poller.call.callID), other != token { requeue(other) }
+            recentTasks.add(token, of: poller.call.callID, now: now)
+        }
+        poller.call.respond(answer)
+        return true
+    }
+
+    /// A token does not say which kind of task it has, so one of the two commands does nothing.
+    private func requeue(_ token: TaskToken) {
+        proposeUntilApplied(.returnWorkflowTask(.init(token: token)))
+        proposeUntilApplied(.returnActivity(.init(token: token)))
+    }
+
+    /// The answer to a forwarded poll has come after its worker has gone.
+    func requeueTask(ofLateAnswer taskToken: [UInt8]?) {
+        // Queries have tokens of another kind, without a run.
+        guard let taskToken, !taskToken.isEmpty, let token = try? TaskToken(decoding: taskToken), token.run > 0 else {
+            return
+        }
+        requeue(token)
+    }
+}
+
+extension Temporal.Command {
+    /// The queue of the activity that it schedules, unless the worker begins with it itself.
+    fileprivate var neededQueue: String? {
+        guard case .scheduleActivityTaskCommandAttributes(let activity) = attributes, !activity.requestEagerExecution
+        else { return nil }
+        return activity.taskQueue?.name
+    }
+}

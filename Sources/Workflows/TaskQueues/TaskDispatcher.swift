@@ -1,0 +1,380 @@
+import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// Brings tasks and workers together. Lives on the leader of the group; what waits is found again in the state by the next one.
+///
+/// A task is handed out by a command of the log, so that it belongs to one worker whatever becomes of the leader. A worker that
+/// has gone meanwhile never keeps it: the task goes back at once.
+final class TaskDispatcher {
+    let node: NodeContext
+    let group: any Group
+    private let machine: EngineMachine
+    private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
+    /// Every task that waits, in one queue each.
+    private var entries: [QueuedTask: TaskQueue.Entry] = [:]
+    /// Queues to check on the next tick: sticky queues with tasks, and queues in which a task's proposal failed.
+    var watched: Set<TaskQueueKey> = []
+    private var sweepAt: Nanoseconds = 0
+    private var pollerCount = 0
+    /// Every node knows those that have told it, and the leader all.
+    lazy var endedWorkers = EndedWorkers(limits: node.limits.node)
+    /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
+    private var term: UInt64 = 0
+    /// Workers that may get a task by a command under way, by the request ids of their polls.
+    var offered: [String: OfferedPoller] = [:]
+    /// Of polls that come through other nodes, which ask again when the answer is lost, or the leader.
+    var recentTasks = RecentTasks()
+    lazy var workers = WorkerList(limits: node.limits.node)
+    private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
+    private(set) lazy var carriedQueries = CarriedQueries(limits: node.limits.node)
+
+    init(_ group: any Group, _ machine: EngineMachine) {
+        node = group.node
+        self.machine = machine
+        self.group = group
+    }
+
+    var isLeading: Bool { term > 0 }
+    var engine: ExecutionMachine { machine.engine }
+    var injectedBugs: NodeInjectedBugs { node.configuration.injectedBugs }
+    var now: Nanoseconds { node.clock.now }
+
+    // MARK: - Leading
+
+    /// Called in every turn: becomes the leader's dispatcher, or stops being it.
+    func followLeader() {
+        let leading = group.isLeader ? group.term.rawValue : 0
+        guard leading != term else { return }
+        let wasLeading = isLeading
+        term = leading
+        if wasLeading { stepDown() }
+        if isLeading { rebuild() }
+    }
+
+    /// One pass over what is open.
+    private func rebuild() {
+        for run in engine.allRuns() where run.isRunning {
+            if let task = run.state.workflowTask {
+                if task.startedIndex == 0 {
+                    enqueue(workflowTaskOf: run)
+                } else {
+                    recentTasks.add(run.token(of: task), of: RecentTasks.poll(of: task.requestID), now: now)
+                }
+            }
+            for activity in run.activities where activity.isQueued {
+                if activity.startedIndex == 0 {
+                    enqueue(activity, of: run)
+                } else {
+                    recentTasks.add(run.token(of: activity), of: RecentTasks.poll(of: activity.requestID), now: now)
+                }
+            }
+        }
+    }
+
+    /// The new leader has the tasks. The workers find it by themselves.
+    private func stepDown() {
+        let old = queues.ordered { $0.key < $1.key }.map(\.value)
+        (entries, watched, pollerCount) = ([:], [], 0)
+        recentTasks = RecentTasks()
+        for queue in old {
+            queue.timer?.cancel()
+            while let entry = queue.first { queue.remove(entry) }
+        }
+        queues = [:]
+        for poller in old.flatMap(\.pollers) { sendToLeader(poller) }
+        queries.failAll()
+    }
+
+    private func sendToLeader(_ poller: Poller) {
+        poller.timer?.cancel()
+        poller.call.fail(.unavailable, "another node leads: ask again")
+    }
+
+    // MARK: - Tasks
+
+    func handle(_ effects: [ExecutionEffect]) {
+        carriedQueries.handle(effects, now: now)
+        for case .handedOut(let requestID, let token) in effects { handOut(token, requestID) }
+        guard isLeading else { return }
+        for effect in effects {
+            switch effect {
+            case .workflowTaskQueued(let index):
+                if let run = engine.run(index) { enqueue(workflowTaskOf: run) }
+            case .activityQueued(let index, let scheduledEventID):
+                guard let run = engine.run(index), let activity = run.activities.element(ofEvent: scheduledEventID)
+                else { continue }
+                enqueue(activity, of: run)
+            case .activityWithdrawn(let index, let scheduledEventID):
+                withdraw(.activity(index, scheduledEventID: scheduledEventID))
+            case .handedOut(_, let token):
+                // A former leader may have done it.
+                withdraw(.workflow(token.run))
+                withdraw(.activity(token.run, scheduledEventID: token.scheduledEventID))
+            case .closed(let index): withdraw(.workflow(index))
+            case .changed(let index): queries.runChanged(index)
+            case .queriesAnswered(_, let results): queries.answer(results)
+            case .queriesTooLarge(let index): queries.failCarried(of: index)
+            case .forgotten, .updateRejected, .updateAborted, .queryAnnounced: continue
+            }
+        }
+    }
+
+    private func enqueue(_ activity: PendingActivity, of run: Execution, isFirst: Bool = false) {
+        guard activity.isWaiting else { return }
+        let entry = TaskQueue.Entry(
+            .activity(run.id.index, scheduledEventID: activity.scheduledEventID),
+            dueMilliseconds: activity.attemptMilliseconds,
+            priorityKey: priorityKey(run.request.priority + activity.attributes.priority), expires: nil)
+        add(entry, to: TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity), isFirst: isFirst)
+    }
+
+    private func enqueue(workflowTaskOf run: Execution, mayStick: Bool = true, isFirst: Bool = false) {
+        guard let task = run.state.workflowTask, task.startedIndex == 0 else { return }
+        enqueue(.workflow(run.id.index), of: run, due: task.scheduledMilliseconds, mayStick: mayStick, isFirst: isFirst)
+    }
+
+    /// For the workers of the run's workflow.
+    /// - Parameter mayStick: the worker that has the run in its cache comes first, for as long as it has asked.
+    func enqueue(_ task: QueuedTask, of run: Execution, due: Int64, mayStick: Bool, isFirst: Bool = false) {
+        let sticky = mayStick ? stickyQueue(of: run) : nil
+        let asked = run.state.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
+        let timeout = asked > 0 ? UInt64(min(asked, 86_400_000)) : node.limits.node.stickyTaskMilliseconds
+        let entry = TaskQueue.Entry(
+            task, dueMilliseconds: due, priorityKey: priorityKey(run.request.priority),
+            expires: sticky.map { _ in
+                injectedBugs.contains(.ignoresStickyTimeouts) ? .max : now + .milliseconds(timeout)
+            })
+        add(entry, to: sticky ?? normalQueue(of: run), isFirst: isFirst)
+    }
+
+    /// The task has not reached a worker, or not the one that has its run in the cache.
+    func enqueueAgain(_ task: QueuedTask, mayStick: Bool, isFirst: Bool = false) {
+        switch task {
+        case .workflow(let index):
+            if let run = engine.run(index) { enqueue(workflowTaskOf: run, mayStick: mayStick, isFirst: isFirst) }
+        case .activity(let index, let scheduledEventID):
+            guard let run = engine.run(index), let activity = run.activities.element(ofEvent: scheduledEventID) else {
+                return
+            }
+            enqueue(activity, of: run, isFirst: isFirst)
+        case .query(let number): queries.dispatch(number, mayStick: mayStick)
+        }
+    }
+
+    private func priorityKey(_ priority: [UInt8]) -> Int32 {
+        priority.isEmpty ? 0 : (try? Temporal.Priority(decoding: priority))?.priorityKey ?? 0
+    }
+
+    func normalQueue(of run: Execution) -> TaskQueueKey {
+        TaskQueueKey(name: run.state.request.taskQueue?.name ?? "", kind: .workflow)
+    }
+
+    /// The queue of the worker that has the run in its cache, as long as that worker polls.
+    func stickyQueue(of run: Execution) -> TaskQueueKey? {
+        guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty else { return nil }
+        let key = TaskQueueKey(name: name, kind: .workflow)
+        return isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds)) ? key : nil
+    }
+
+    func isPolled(_ key: TaskQueueKey, within span: Nanoseconds) -> Bool {
+        guard let queue = queues[key], queue.polledAt > 0 else { return false }
+        return !queue.pollers.isEmpty || now < queue.polledAt + span
+    }
+
+    private func queue(_ key: TaskQueueKey) -> TaskQueue {
+        if let queue = queues[key] { return queue }
+        let queue = TaskQueue(key)
+        queues[key] = queue
+        return queue
+    }
+
+    /// - Parameter isFirst: it was the first one already, and its hand-out has failed. The caller decides when to try again.
+    private func add(_ entry: TaskQueue.Entry, to key: TaskQueueKey, isFirst: Bool) {
+        let queue = queue(key)
+        if let known = entries[entry.task] {
+            if known.queue === queue { return }
+            known.queue?.remove(known)
+        }
+        entries[entry.task] = entry
+        queue.add(entry, isFirst: isFirst)
+        if !isFirst {
+            queue.added.count(now: now)
+            match(queue)
+        }
+        if entry.queue != nil, isFirst || entry.expires != nil { watched.insert(key) }
+    }
+
+    /// Takes a task out of its queue that waits no more. Effects come late: it may wait again by now.
+    private func withdraw(_ task: QueuedTask) {
+        guard !entries.isEmpty, entries[task] != nil, !injectedBugs.contains(.keepsDeadTasks) else { return }
+        let isWaiting =
+            switch task {
+            case .workflow(let index): engine.run(index)?.state.workflowTask?.startedIndex == 0
+            case .activity(let index, let id): engine.run(index)?.activities.element(ofEvent: id)?.isWaiting == true
+            case .query: false
+            }
+        if !isWaiting { remove(task) }
+    }
+
+    func isQueued(_ task: QueuedTask) -> Bool { entries[task] != nil }
+
+    func remove(_ task: QueuedTask) {
+        if let entry = entries.removeValue(forKey: task) { entry.queue?.remove(entry) }
+    }
+
+    // MARK: - Polls
+
+    func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
+        guard !poller.call.isCancelled else { return }
+        if let token = recentTasks.take(poller.call.callID) {
+            return reclaim(token, for: poller) { [weak self] in self?.poll(poller, ratePerSecond: ratePerSecond) }
+        }
+        guard isLeading else { return sendToLeader(poller) }
+        guard pollerCount < node.limits.node.pollCountMax else {
+            return poller.call.fail(
+                .resourceExhausted,
+                "\(pollerCount) polls are waiting here (node.pollCountMax): ask another node, or later")
+        }
+        let patience = pollTime(of: poller.call)
+        poller.timer = node.clock.schedule(after: patience) { [weak self] in self?.giveUp(poller) }
+        poller.call.onCancel = { [weak self] in self?.pollerLeft(poller) }
+        let queue = queue(poller.key)
+        if poller.key.kind == .activity { queue.rate.set(ratePerSecond, now: now) }
+        queue.add(poller, now: now)
+        pollerCount += 1
+        match(queue)
+    }
+
+    /// An empty answer comes before the caller gives up, and after a minute at most.
+    private func pollTime(of call: any ServiceCall) -> Nanoseconds {
+        let longest = Nanoseconds.milliseconds(node.limits.node.pollMilliseconds)
+        guard let deadline = call.deadline else { return longest }
+        let left = deadline - min(deadline, now)
+        return min(longest, max(left - min(left, .seconds(1)), left / 2))
+    }
+
+    private func giveUp(_ poller: Poller) {
+        poller.timer?.cancel()
+        poller.isOverdue = true
+        if remove(poller) { poller.call.respond([]) }
+    }
+
+    /// A worker of its own queue that goes leaves its runs to the others at once.
+    private func pollerLeft(_ poller: Poller) {
+        poller.timer?.cancel()
+        guard remove(poller), poller.isSticky, queues[poller.key]?.pollers.isEmpty == true else { return }
+        abandon(poller.key)
+    }
+
+    @discardableResult
+    func remove(_ poller: Poller) -> Bool {
+        guard queues[poller.key]?.remove(poller) == true else { return false }
+        pollerCount -= 1
+        return true
+    }
+
+    /// A worker for whatever comes next. Nil when tasks wait for workers, or the rate is limited.
+    func takeFreePoller(of key: TaskQueueKey) -> Poller? {
+        guard let queue = queues[key], queue.taskCount == 0, queue.rate.perSecond == nil,
+            let poller = queue.takePoller()
+        else { return nil }
+        pollerCount -= 1
+        return poller
+    }
+
+    /// The poller has not got the task that it was to get. It waits again, or is answered.
+    func returnToQueue(_ poller: Poller) {
+        guard !poller.call.isCancelled else { return }
+        guard isLeading else { return sendToLeader(poller) }
+        // A former leader has handed it a task, as was learned while it was in no queue.
+        if let token = recentTasks.take(poller.call.callID) {
+            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
+        }
+        guard !poller.isOverdue else { return poller.call.respond([]) }
+        // One that came for a task of an earlier poll has no timer yet.
+        guard poller.timer != nil else { return poll(poller) }
+        queue(poller.key).addFirst(poller)
+        pollerCount += 1
+    }
+
+    func pollAgain(_ poller: Poller) {
+        returnToQueue(poller)
+        if let queue = queues[poller.key] { match(queue) }
+    }
+
+    /// Nobody polls this worker's queue any more: its tasks go to the queue that all poll.
+    func abandon(_ key: TaskQueueKey) {
+        queues[key]?.polledAt = 0
+        unstickTasks(of: key, expiredAt: .max)
+    }
+
+    private func unstickTasks(of key: TaskQueueKey, expiredAt time: Nanoseconds) {
+        while let entry = queues[key]?.first, let expires = entry.expires, expires <= time {
+            remove(entry.task)
+            enqueueAgain(entry.task, mayStick: false)
+        }
+    }
+
+    /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so they are answered now.
+    func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
+        guard !workerKey.isEmpty else { return }
+        for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }
+        for queue in keys.compactMap({ queues[$0] }) {
+            for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
+            if !queue.pollers.contains(where: { $0.identity == identity }) { queue.forgetPoller(identity) }
+        }
+    }
+
+    // MARK: - Time
+
+    /// Called with every tick. Its work does not grow with the number of queues.
+    func tick() {
+        followLeader()
+        carriedQueries.dropExpired(now: now)
+        guard isLeading else { return }
+        let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)
+        for key in watched.ordered() {
+            if let queue = queues[key] { match(queue) }
+            unstickTasks(of: key, expiredAt: isPolled(key, within: stickySpan) ? now : .max)
+            if queues[key]?.first?.expires == nil, queues[key]?.isMatchable(now: now) != true { watched.remove(key) }
+        }
+        recentTasks.forget(now: now)
+        guard now >= sweepAt else { return }
+        sweepAt = now + .seconds(30)
+        queues = queues.filter { !$0.value.isUnused || now <= $0.value.polledAt + Self.pollerMemory }
+    }
+
+    /// For so long a queue shows a worker that has polled it.
+    static let pollerMemory = Nanoseconds.seconds(300)
+
+    // MARK: - Matching
+
+    func match(_ queue: TaskQueue) {
+        while queue.isMatchable(now: now), let entry = queue.first, let poller = queue.takePoller() {
+            pollerCount -= 1
+            remove(entry.task)
+            let isHandedOut = handOut(entry.task, to: poller)
+            if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { queue.rate.spend(now: now) }
+            // A proposal that fails at once has put its task back. The next worker's would fail likewise.
+            if !isHandedOut { returnToQueue(poller) } else if queue.first?.task == entry.task { break }
+        }
+        queue.timer?.cancel()
+        queue.timer = nil
+        let until = queue.rate.nextTaskAt
+        guard queue.taskCount > 0, !queue.pollers.isEmpty, until > now, until < .max else { return }
+        queue.timer = node.clock.schedule(after: until - now) { [weak self, weak queue] in
+            if let queue { self?.match(queue) }
+        }
+    }
+
+    /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
+    func proposeUntilApplied(_ command: ExecutionCommand) {
+        group.propose(command) { [weak self] result in
+            guard case .failure = result, let self, node.phase == .running else { return }
+            _ = node.clock.schedule(after: .milliseconds(200)) { [weak self] in self?.proposeUntilApplied(command) }
+        }
+    }
+}

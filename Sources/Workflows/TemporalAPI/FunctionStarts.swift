@@ -1,0 +1,49 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// Clients of the public contract start functions inside nodes by a queue that is reserved for them.
+extension TemporalService {
+    /// Names the function when one is asked for. Nil: the call has failed.
+    func withFunction(_ start: ExecutionCommand.Start, _ call: any ServiceCall) -> ExecutionCommand.Start? {
+        guard start.request.taskQueue?.name == Execution.functionQueue else { return start }
+        guard start.request.workflowID.utf8.count <= node.limits.workflow.identifierByteCountMax else {
+            call.fail(.invalidArgument, "WorkflowId length exceeds limit.")
+            return nil
+        }
+        let type = start.request.workflowType?.name ?? ""
+        let function = function(type, call)
+        guard function.version > 0 else {
+            call.fail(
+                .invalidArgument,
+                "node \(node.id) has no Swift workflow '\(type)'; it has: \(workflows.registry.types.joined(separator: ", "))"
+            )
+            return nil
+        }
+        var start = start
+        start.function = function
+        start.request.namespace = Workflows.namespace
+        return start
+    }
+
+    /// Those that a workflow starts as its children.
+    func functions(startedBy commands: [Temporal.Command], _ call: any ServiceCall) -> [ChildFunction] {
+        var functions: [ChildFunction] = []
+        for command in commands {
+            guard case .startChildWorkflowExecutionCommandAttributes(let child)? = command.attributes,
+                child.taskQueue?.name == Execution.functionQueue, let type = child.workflowType?.name,
+                !functions.contains(where: { $0.type == type })
+            else { continue }
+            functions.append(ChildFunction(type: type, state: function(type, call)))
+        }
+        return functions
+    }
+
+    /// In its newest version, executed by this node. Version 0: the node does not have it.
+    private func function(_ type: String, _ call: any ServiceCall) -> FunctionState {
+        FunctionState(
+            version: workflows.registry.highestVersion(of: type) ?? 0, owner: node.id,
+            ownerIncarnation: node.incarnation,
+            epoch: 1, trace: call.trace?.description ?? "")
+    }
+}

@@ -1,0 +1,31 @@
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+// Answers say which event a call has led to. Callers put these links into their own histories.
+extension Temporal.WorkflowExecution {
+    /// To the first event of the run.
+    var startLink: Temporal.Link { link(.eventRef(.init(eventID: 1, eventType: .workflowExecutionStarted))) }
+
+    /// To the event of a request, which may have no id yet.
+    func link(toRequest requestID: String, _ type: Temporal.EventType) -> Temporal.Link {
+        link(.requestIDRef(.init(requestID: requestID, eventType: type)))
+    }
+
+    private func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
+        Temporal.Link(
+            variant: .workflowEvent(
+                .init(namespace: Workflows.namespace, workflowID: workflowID, runID: runID, reference: reference))
+        )
+    }
+}
+
+extension Execution {
+    /// For a call that has left no event.
+    func link(reason: String) -> Temporal.Link {
+        Temporal.Link(
+            variant: .workflow(
+                .init(
+                    namespace: Workflows.namespace, workflowID: request.workflowID, runID: state.runID,
+                    reason: reason)))
+    }
+}

@@ -1,0 +1,101 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralRuntime
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+// What callers hear of a refusal. SDKs choose their type of error, and whether to repeat the call, by the status and the details.
+extension ExecutionRejection {
+    func fail(_ call: any ServiceCall) { call.fail(failure.status, details: failure.details) }
+
+    var failure: (status: GRPCStatus, details: StatusDetails?) {
+        switch self {
+        case .notFound(let reason): (GRPCStatus(.notFound, reason), nil)
+        case .invalid(let reason): (GRPCStatus(.invalidArgument, reason), nil)
+        case .outdated: (GRPCStatus(.unavailable, "ended workflows were looked up too late: try again"), nil)
+        case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)
+        case .closing:
+            Self.exhausted("workflow operation can not be applied because workflow is closing", .busyWorkflow)
+        case .precondition(let reason): (GRPCStatus(.failedPrecondition, reason), nil)
+        case .notReady(let reason):
+            (
+                GRPCStatus(.failedPrecondition, reason),
+                StatusDetails("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])
+            )
+        case .alreadyStarted(let workflowID, let runID, let requestID, let firstRunID):
+            Self.exists(
+                "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID).",
+                .init(startRequestID: requestID, runID: runID, firstExecutionRunID: firstRunID ?? runID))
+        case .alreadyEnded(let workflowID, let runID, let requestID, let firstRunID):
+            Self.exists(
+                "Workflow execution already finished. WorkflowId: \(workflowID), RunId: \(runID). "
+                    + "The workflow id reuse policy of this start forbids another run.",
+                .init(startRequestID: requestID, runID: runID, firstExecutionRunID: firstRunID ?? runID))
+        }
+    }
+
+    private static func exhausted(_ reason: String, _ cause: Temporal.ResourceExhaustedCause) -> (
+        GRPCStatus, StatusDetails?
+    ) {
+        let failure = Temporal.ResourceExhaustedFailure(cause: cause, scope: .namespace)
+        return (
+            GRPCStatus(.resourceExhausted, reason),
+            StatusDetails("temporal.api.errordetails.v1.ResourceExhaustedFailure", failure.encoded())
+        )
+    }
+
+    private static func exists(
+        _ reason: String, _ details: Temporal.WorkflowExecutionAlreadyStartedFailure
+    ) -> (GRPCStatus, StatusDetails?) {
+        (
+            GRPCStatus(.alreadyExists, reason),
+            StatusDetails("temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure", details.encoded())
+        )
+    }
+
+    /// Says of each of the two operations of an update-with-start what became of it.
+    func failOperations(_ call: any ServiceCall, isOfStart: Bool) {
+        let status = failure.status
+        let details = failure.details ?? StatusDetails.usual(for: status)
+        typealias Status = Temporal.MultiOperationExecutionFailure.OperationStatus
+        let reason = Status(
+            code: Int32(status.code.rawValue), message: status.message,
+            details: (details.flatMap { try? Temporal.AnyValue(decoding: $0.encoded) }).map { [$0] } ?? [])
+        let aborted = Status(
+            code: Int32(GRPCCode.aborted.rawValue), message: "Operation was aborted.",
+            details: [
+                Temporal.AnyValue(typeUrl: "type.googleapis.com/temporal.api.failure.v1.MultiOperationExecutionAborted")
+            ])
+        let both = Temporal.MultiOperationExecutionFailure(
+            statuses: isOfStart ? [reason, aborted] : [aborted, reason])
+        call.fail(
+            GRPCStatus(status.code, "Update-with-Start could not be executed."),
+            details: StatusDetails("temporal.api.errordetails.v1.MultiOperationExecutionFailure", both.encoded()))
+    }
+}
+
+extension ServiceCall {
+    func respond(
+        to result: Result<ExecutionResult, CommandError>, with response: (ExecutionResult) -> (any WireMessage)?
+    ) {
+        guard let result = succeeded(result) else { return }
+        guard let message = response(result) else { return fail(.internalError, "unexpected \(result)") }
+        respond(message.encoded())
+    }
+
+    /// Nil: the call has failed.
+    func succeeded(_ result: Result<ExecutionResult, CommandError>) -> ExecutionResult? {
+        switch result {
+        case .success(.refused(let rejection)): rejection.fail(self)
+        case .success(.duplicate): fail(.unavailable, "the answer was lost: try again")
+        case .success(let result): return result
+        // Workers look for these words, and report the task as failed instead of repeating it.
+        case .failure(.tooLarge(let reason)):
+            fail(.resourceExhausted, "grpc: received message larger than max: \(reason)")
+        case .failure(let error): fail(error)
+        }
+        return nil
+    }
+}

@@ -1,0 +1,81 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// A reset on its way into the log. Applying reads no disk, so the histories that the machine has forgotten travel with the
+/// reset, or ahead of it in pieces.
+final class ResetProposal {
+    private var reset: ExecutionCommand.Reset
+    private let call: any ServiceCall
+    private let service: TemporalService
+    /// Of the histories that were collected.
+    private var byteCount = 0 {
+        didSet { service.runs.resetByteCount += byteCount - oldValue }
+    }
+
+    /// Leaves room in a command for the request.
+    private var pieceByteCount: Int {
+        let limits = service.node.limits.node
+        return max(1, min(limits.resetPieceByteCount, limits.commandByteCountMax / 2))
+    }
+
+    init(_ reset: ExecutionCommand.Reset, for call: any ServiceCall, _ service: TemporalService) {
+        self.reset = reset
+        self.call = call
+        self.service = service
+    }
+
+    deinit { service.runs.resetByteCount -= byteCount }
+
+    /// Adds the run if the machine has forgotten it, and likewise the runs that have continued it as new. Then proposes.
+    func collect(_ execution: Temporal.WorkflowExecution?) {
+        guard !call.isCancelled else { return }
+        service.runs.find(execution, for: call) { [self] run in
+            guard service.engine.run(run.id.index) == nil else { return propose(upTo: run.execution) }
+            let forgotten = byteCount == 0 ? ForgottenRun(base: run) : ForgottenRun(successor: run, for: reset.request)
+            reset.forgotten.append(forgotten)
+            // The rest of its encoding takes less than 32 bytes.
+            byteCount += forgotten.state.count + forgotten.history.count + 32
+            guard byteCount <= ResetPieces.byteCountMax else {
+                return call.fail(
+                    .failedPrecondition,
+                    "workflow '\(run.request.workflowID)' cannot be reset: its history and the signals and updates of its "
+                        + "later runs have more than \(ResetPieces.byteCountMax) bytes. Reset a later run")
+            }
+            guard service.runs.resetByteCount <= ResetPieces.byteCountMax else {
+                return ExecutionRejection.tooManyResets.fail(call)
+            }
+            guard let next = run.continuedRunID else { return propose(upTo: nil) }
+            collect(.init(workflowID: run.request.workflowID, runID: next))
+        }
+    }
+
+    /// - Parameter remembered: the next run of the chain. The machine may forget it while the pieces are on their way.
+    private func propose(upTo remembered: Temporal.WorkflowExecution?) {
+        let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
+        guard bytes.count > pieceByteCount else { return finish() }
+        reset.forgotten = []
+        // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
+        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
+    }
+
+    /// One after the other: proposals that are repeated for a new leader may change their order.
+    private func proposePieces(_ rest: ArraySlice<UInt8>, completion: @escaping () -> Void) {
+        guard !call.isCancelled else { return }
+        guard !rest.isEmpty else { return completion() }
+        let piece = ExecutionCommand.ResetPiece(
+            runID: reset.runID, offset: reset.pieceByteCount, content: Array(rest.prefix(pieceByteCount)))
+        reset.pieceByteCount += UInt64(piece.content.count)
+        service.dispatcher.propose(.resetPiece(piece)) { [self] result in
+            guard call.succeeded(result) != nil else { return }
+            proposePieces(rest.dropFirst(pieceByteCount), completion: completion)
+        }
+    }
+
+    private func finish() {
+        service.workflows.execute(.reset(reset), for: call) { result in
+            guard case .started(_, let runID, _, _) = result else { return nil }
+            return Temporal.ResetWorkflowExecutionResponse(runID: runID)
+        }
+    }
+}

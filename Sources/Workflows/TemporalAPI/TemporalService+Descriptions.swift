@@ -1,0 +1,139 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+extension TemporalService {
+    func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
+        guard call.accept(request.execution) else { return }
+        workflows.read(for: call) { _ in
+            runs.find(request.execution, for: call) { call.respond($0.description) }
+        }
+    }
+}
+
+extension Execution {
+    /// What lists say of it.
+    package var info: Temporal.WorkflowExecutionInfo {
+        let closed = state.closedMilliseconds
+        return Temporal.WorkflowExecutionInfo(
+            execution: execution, type: request.workflowType,
+            startTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
+            closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: state.status,
+            historyLength: isRunning ? lastingEventCount : state.eventCount,
+            parentExecution: state.parent?.execution,
+            executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
+            memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
+            taskQueue: request.taskQueue?.name ?? "",
+            historySizeBytes: isRunning ? Int64(history.bytes.count) : state.historyByteCount,
+            executionDuration: isRunning
+                ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
+            rootExecution: root, firstRunID: state.firstRunID, priority: request.priority)
+    }
+
+    /// Heartbeat details and failures are left out once they would make the answer too large.
+    private var describedActivities: [Temporal.PendingActivityInfo] {
+        var left = Validation.payloadByteCountMax
+        return (Array(activities) + state.abandonedActivities).map { activity in
+            var info = activity.info
+            left -= info.heartbeatDetails.count + info.lastFailure.count
+            if left < 0 { (info.heartbeatDetails, info.lastFailure) = ([], []) }
+            return info
+        }
+    }
+
+    fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
+        let executionTimeout = request.workflowExecutionTimeout.milliseconds
+        let runTimeout = request.workflowRunTimeout.milliseconds
+        var info = info
+        info.autoResetPoints = Temporal.ResetPoints(points: state.resetPoints)
+        return Temporal.DescribeWorkflowExecutionResponse(
+            executionConfig: Temporal.WorkflowExecutionConfig(
+                taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
+                workflowExecutionTimeout: request.workflowExecutionTimeout ?? Temporal.Duration(),
+                workflowRunTimeout: Temporal.Duration(milliseconds: runTimeout == 0 ? executionTimeout : runTimeout),
+                defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
+                userMetadata: request.userMetadata),
+            workflowExecutionInfo: info, pendingActivities: describedActivities,
+            pendingChildren: state.children.map(\.info),
+            pendingWorkflowTask: state.workflowTask?.info,
+            workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo(
+                executionExpirationTime: executionTimeout == 0
+                    ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
+                runExpirationTime: state.expiresMilliseconds == 0
+                    ? .never : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
+                cancelRequested: state.isCancelRequested,
+                originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
+                resetRunID: state.resetRunID, requestIDInfos: requestIDs))
+    }
+
+    private var requestIDs: [String: Temporal.RequestIdInfo] {
+        var all = [request.requestID: Temporal.RequestIdInfo(eventType: .workflowExecutionStarted, eventID: 1)]
+        for attached in state.attachedRequests {
+            all[attached.requestID] = .init(
+                eventType: .workflowExecutionOptionsUpdated, eventID: attached.eventID, buffered: attached.eventID == 0)
+        }
+        all[""] = nil
+        return all
+    }
+}
+
+extension Temporal.Timestamp {
+    /// The beginning of the year 1. Temporal's server sends it for a time that is not set, and Go's `IsZero` is true for it.
+    static var never: Self { Self(seconds: -62_135_596_800) }
+}
+
+extension PendingActivity {
+    fileprivate var info: Temporal.PendingActivityInfo {
+        func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
+            milliseconds == 0 ? nil : Temporal.Timestamp(milliseconds: milliseconds)
+        }
+        let isStarted = startedIndex > 0
+        var options = options
+        options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
+        let close = attributes.scheduleToCloseTimeout.milliseconds
+        return Temporal.PendingActivityInfo(
+            activityID: attributes.activityID, activityType: attributes.activityType,
+            state: cancelRequestedEventID > 0
+                ? .cancelRequested
+                : pause != nil
+                    ? (isStarted ? .pauseRequested : .paused)
+                    : isStarted ? .started : .scheduled,
+            heartbeatDetails: heartbeatDetails,
+            lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
+                ? nil : time(heartbeatMilliseconds),
+            lastStartedTime: isStarted ? time(startedMilliseconds) : nil, attempt: attempt,
+            maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
+            scheduledTime: time(attemptMilliseconds),
+            expirationTime: close == 0 ? nil : time(scheduledMilliseconds + close), lastFailure: lastFailure,
+            lastWorkerIdentity: identity,
+            currentRetryInterval: attempt > 1 && !isStarted && endedMilliseconds > 0
+                ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
+            lastAttemptCompleteTime: time(endedMilliseconds),
+            nextAttemptScheduleTime: isQueued || pause != nil ? nil : time(attemptMilliseconds), paused: pause != nil,
+            priority: attributes.priority,
+            pauseInfo: pause.map {
+                Temporal.PendingActivityInfo.PauseInfo(
+                    pauseTime: time($0.milliseconds),
+                    pausedBy: .manual(.init(identity: $0.identity, reason: $0.reason)))
+            }, activityOptions: options)
+    }
+}
+
+extension PendingChild {
+    fileprivate var info: Temporal.PendingChildExecutionInfo {
+        Temporal.PendingChildExecutionInfo(
+            workflowID: execution.workflowID, runID: execution.runID, workflowTypeName: workflowType,
+            initiatedID: initiatedEventID, parentClosePolicy: parentClosePolicy)
+    }
+}
+
+extension PendingWorkflowTask {
+    fileprivate var info: Temporal.PendingWorkflowTaskInfo {
+        Temporal.PendingWorkflowTaskInfo(
+            state: startedIndex > 0 ? .started : .scheduled,
+            scheduledTime: Temporal.Timestamp(milliseconds: scheduledMilliseconds),
+            originalScheduledTime: Temporal.Timestamp(milliseconds: originalScheduledMilliseconds),
+            startedTime: startedIndex > 0 ? Temporal.Timestamp(milliseconds: startedMilliseconds) : nil,
+            attempt: attempt)
+    }
+}

@@ -1,0 +1,128 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// Reading histories: page by page, and waiting for what comes next. This is how clients wait for results.
+extension TemporalService {
+    /// After this time a reader who waits gets an empty page and asks again.
+    private static let longPoll = Nanoseconds.seconds(20)
+    /// Clients that show histories to people. They get no events of a transient task, so that the failure that the task repeats
+    /// stays the last event. SDKs get these events, because workers fetch the pages of a task with the same call.
+    private static let viewers: Set = ["temporal-cli", "temporal-ui"]
+
+    func getWorkflowExecutionHistory(
+        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest
+    ) {
+        guard call.accept(request.execution) else { return }
+        workflows.read(for: call) { _ in
+            find(request.execution, request.nextPageToken, call) { run, first in
+                if let answer = page(request, run, first, call) { return call.respond(answer) }
+                wait(for: run, first, request, call)
+            }
+        }
+    }
+
+    /// Gives `body` the run, and the event with which the reader continues.
+    private func find(
+        _ execution: Temporal.WorkflowExecution?, _ token: [UInt8],
+        _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
+    ) {
+        guard !token.isEmpty else { return runs.find(execution, for: call) { body($0, 1) } }
+        guard let position = try? HistoryPosition(decoding: token) else {
+            return call.fail(.invalidArgument, "next_page_token is not one that this cluster gave")
+        }
+        let asked = execution ?? Temporal.WorkflowExecution()
+        func resume(_ run: Execution) {
+            let advice = "repeat the request that returned the token, or begin without a token"
+            guard asked.runID.isEmpty || asked.runID == run.execution.runID else {
+                return call.fail(.invalidArgument, "next_page_token is not of run \(asked.runID): \(advice)")
+            }
+            guard asked.workflowID.isEmpty || asked.workflowID == run.execution.workflowID else {
+                return call.fail(.notFound, "next_page_token is of no run of '\(asked.workflowID)': \(advice)")
+            }
+            body(run, position.nextEventID)
+        }
+        runs.find(.index(position.run), for: call, resume)
+    }
+
+    /// Nil: there is nothing yet, and the reader waits.
+    private func page(
+        _ request: Temporal.GetWorkflowExecutionHistoryRequest, _ run: Execution, _ first: Int64,
+        _ call: any ServiceCall
+    ) -> Temporal.GetWorkflowExecutionHistoryResponse? {
+        if request.historyEventFilterType == .closeEvent {
+            if run.isRunning { return request.waitNewEvent ? nil : Temporal.GetWorkflowExecutionHistoryResponse() }
+            return Temporal.GetWorkflowExecutionHistoryResponse(
+                history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")))
+        }
+        // Who waits gets no events that may yet get other ids.
+        if request.waitNewEvent, run.isRunning, first > run.history.count { return nil }
+        let countMax = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : Execution.pageEventCountMax
+        let isStoredOnly = request.waitNewEvent || (run.hasTransientTask && Self.viewers.contains(call.clientName))
+        let page = run.page(from: first, countMax: countMax, storedOnly: isStoredOnly)
+        var next = page.next
+        // On an open run the reader may continue to wait.
+        if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
+        return Temporal.GetWorkflowExecutionHistoryResponse(history: page.events, nextPageToken: run.position(next))
+    }
+
+    private func wait(
+        for run: Execution, _ first: Int64, _ request: Temporal.GetWorkflowExecutionHistoryRequest,
+        _ call: any ServiceCall
+    ) {
+        let now = node.clock.now
+        let left = call.deadline.map { $0 - min($0, now) } ?? .max
+        let index = run.id.index
+        let giveEmptyPage = {
+            let position = HistoryPosition(run: index, nextEventID: first)
+            call.respond(Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: position.encoded()))
+        }
+        runs.wait(
+            for: run, followsChanges: request.historyEventFilterType != .closeEvent, call,
+            timeout: (min(Self.longPoll, left / 4 * 3), giveEmptyPage)
+        ) { run, _ in
+            guard let answer = page(request, run, first, call) else { return false }
+            call.respond(answer)
+            return true
+        }
+    }
+
+    func getWorkflowExecutionHistoryReverse(
+        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest
+    ) {
+        guard call.accept(request.execution) else { return }
+        workflows.read(for: call) { _ in
+            find(request.execution, request.nextPageToken, call) { run, position in
+                let count = run.lastingEventCount
+                let last = request.nextPageToken.isEmpty ? count : min(max(position, 0), count)
+                let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
+                call.respond(
+                    Temporal.GetWorkflowExecutionHistoryReverseResponse(
+                        history: events, nextPageToken: next > 0 ? run.position(next) : []))
+            }
+        }
+    }
+}
+
+extension Execution {
+    /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
+    fileprivate var hasTransientTask: Bool { state.workflowTask?.isTransient ?? false }
+
+    /// Of the events that are stored, or will be when the pending task ends.
+    var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }
+
+    /// Events from `last` back to the first one, and the id of the one before them.
+    fileprivate func reversePage(from last: Int64, countMax: Int64) -> (events: [UInt8], next: Int64) {
+        let first = max(1, last - (countMax > 0 ? countMax : 256) + 1)
+        var events: [UInt8] = []
+        var next = last
+        while next >= first {
+            let event = next > history.count ? page(from: next).events[...] : history.slice(from: next, through: next)
+            if !events.isEmpty, events.count + event.count > Self.pageByteCountMax { break }
+            events.append(contentsOf: event)
+            next -= 1
+        }
+        return (events, next)
+    }
+}

@@ -1,0 +1,145 @@
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// What operators do to workflows that have gone wrong.
+extension TemporalService {
+    func resetWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.ResetWorkflowExecutionRequest) {
+        guard call.accept(request.workflowExecution) else { return }
+        var request = request
+        if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
+        let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
+        workflows.read(for: call) { _ in ResetProposal(reset, for: call, self).collect(request.workflowExecution) }
+    }
+
+    func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {
+        workflows.execute(.pauseActivity(.init(request: request)), for: call) { _ in
+            Temporal.PauseActivityExecutionResponse()
+        }
+    }
+
+    func unpauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityExecutionRequest) {
+        workflows.execute(.unpauseActivity(.init(request: request)), for: call) { _ in
+            Temporal.UnpauseActivityExecutionResponse()
+        }
+    }
+
+    func resetActivityExecution(_ call: any ServiceCall, _ request: Temporal.ResetActivityExecutionRequest) {
+        workflows.execute(.resetActivity(.init(request: request)), for: call) { _ in
+            Temporal.ResetActivityExecutionResponse()
+        }
+    }
+
+    func updateActivityExecutionOptions(
+        _ call: any ServiceCall, _ request: Temporal.UpdateActivityExecutionOptionsRequest
+    ) {
+        var request = request
+        request.activityOptions?.shortenDurations()
+        workflows.execute(.activityOptions(.init(request: request)), for: call) { result in
+            guard case .options(let options) = result else { return nil }
+            return Temporal.UpdateActivityExecutionOptionsResponse(activityOptions: options)
+        }
+    }
+
+    // MARK: - Older forms, which name activities by their type too
+
+    func pauseActivity(_ call: any ServiceCall, _ request: Temporal.PauseActivityRequest) {
+        forEachActivity(call, request.execution) { activity in
+            switch request.activity {
+            case .id(let id): activity.activityID.isExactly(id)
+            case .type(let type): activity.activityType?.name == type
+            case nil: false
+            }
+        } command: { run, id in
+            .pauseActivity(
+                .init(
+                    request: .init(
+                        workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
+                        reason: request.reason)))
+        } response: { _ in
+            Temporal.PauseActivityResponse()
+        }
+    }
+
+    func unpauseActivity(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityRequest) {
+        forEachActivity(call, request.execution) { activity in
+            switch request.activity {
+            case .id(let id): activity.activityID.isExactly(id)
+            case .type(let type): activity.activityType?.name == type
+            case .unpauseAll(let isAll): isAll
+            case nil: false
+            }
+        } command: { run, id in
+            .unpauseActivity(
+                .init(
+                    request: .init(
+                        workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
+                    resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat))
+        } response: { _ in
+            Temporal.UnpauseActivityResponse()
+        }
+    }
+
+    func resetActivity(_ call: any ServiceCall, _ request: Temporal.ResetActivityRequest) {
+        forEachActivity(call, request.execution) { activity in
+            switch request.activity {
+            case .id(let id): activity.activityID.isExactly(id)
+            case .type(let type): activity.activityType?.name == type
+            case .matchAll(let isAll): isAll
+            case nil: false
+            }
+        } command: { run, id in
+            .resetActivity(
+                .init(
+                    request: .init(
+                        workflowID: run.workflowID, activityID: id, runID: run.runID, keepPaused: request.keepPaused,
+                        jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
+                        resetHeartbeat: request.resetHeartbeat))
+            )
+        } response: { _ in
+            Temporal.ResetActivityResponse()
+        }
+    }
+
+    func updateActivityOptions(_ call: any ServiceCall, _ request: Temporal.UpdateActivityOptionsRequest) {
+        var request = request
+        request.activityOptions?.shortenDurations()
+        forEachActivity(call, request.execution) { activity in
+            switch request.activity {
+            case .id(let id): activity.activityID.isExactly(id)
+            case .type(let type): activity.activityType?.name == type
+            case .matchAll(let isAll): isAll
+            case nil: false
+            }
+        } command: { run, id in
+            .activityOptions(
+                .init(
+                    request: .init(
+                        workflowID: run.workflowID, activityID: id, runID: run.runID,
+                        activityOptions: request.activityOptions, updateMask: request.updateMask,
+                        restoreOriginal: request.restoreOriginal)))
+        } response: { result in
+            guard case .options(let options) = result else { return nil }
+            return Temporal.UpdateActivityOptionsResponse(activityOptions: options)
+        }
+    }
+
+    private func forEachActivity(
+        _ call: any ServiceCall, _ execution: Temporal.WorkflowExecution?,
+        where isMeant: @escaping (Temporal.ScheduleActivityTaskCommandAttributes) -> Bool,
+        command: @escaping (Temporal.WorkflowExecution, String) -> ExecutionCommand,
+        response: @escaping (ExecutionResult) -> (any WireMessage)?
+    ) {
+        guard call.accept(execution) else { return }
+        workflows.read(for: call) { _ in
+            runs.find(execution, for: call) { run in
+                let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
+                guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
+                // The log keeps their order: when the last one is done, all are.
+                for id in ids.dropLast() { dispatcher.propose(command(run.execution, id)) { _ in } }
+                workflows.execute(command(run.execution, last), for: call, response: response)
+            }
+        }
+    }
+}

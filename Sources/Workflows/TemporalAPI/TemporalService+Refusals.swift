@@ -1,0 +1,106 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+// What callers learn about calls and requests that a node refuses.
+extension TemporalService {
+    /// SDKs repeat a refused poll for a minute, and a worker that shuts down waits for that.
+    func refusePoll(_ call: any ServiceCall, _ refusal: RequestRefusal, _ poll: [UInt8]) {
+        var fields = ProtobufFields(poll[...])
+        while let (number, value) = try? fields.next() {
+            // worker_instance_key, in both kinds of polls.
+            guard number == 8, case .bytes(let key) = value else { continue }
+            if endsPoll(call, of: String(decoding: key, as: UTF8.self)) { return }
+        }
+        call.fail(refusal.status)
+    }
+
+    /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.
+    func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8]) {
+        let request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
+        let call = RefusedCall(call, refusal.status)
+        guard let token = try? TaskToken(decoding: request.taskToken) else { return call.fail(refusal.status) }
+        workflows.read(for: call) { machine in
+            // A worker that does the same again is left to its timeout, which grows.
+            guard machine.run(token.run)?.state.workflowTask?.attempt == 1 else { return call.fail(refusal.status) }
+            respondWorkflowTaskFailed(call, request)
+        }
+    }
+}
+
+/// A call that ends with its refusal, whatever the outcome of the work that is done for it.
+private final class RefusedCall: ServiceCall {
+    private let call: any ServiceCall
+    private let refusal: GRPCStatus
+
+    init(_ call: any ServiceCall, _ refusal: GRPCStatus) {
+        self.call = call
+        self.refusal = refusal
+    }
+
+    var onCancel: (() -> Void)? {
+        get { call.onCancel }
+        set { call.onCancel = newValue }
+    }
+    var isCancelled: Bool { call.isCancelled }
+    var trace: TraceContext? { call.trace }
+
+    func respond(_ bytes: [UInt8]) { call.fail(refusal) }
+    func fail(_ status: GRPCStatus) { call.fail(refusal) }
+}
+
+extension Temporal.RespondWorkflowTaskFailedRequest {
+    /// - Parameter completion: a `RespondWorkflowTaskCompletedRequest`, which is read as far as it is well-formed.
+    fileprivate init(_ refusal: RequestRefusal, completion: [UInt8]) {
+        let failure = Temporal.Failure(
+            message: refusal.reason, source: "Server", failureInfo: .serverFailureInfo(Temporal.ServerFailureInfo()))
+        self.init(cause: refusal.cause, failure: failure.encoded())
+        var fields = ProtobufFields(completion[...])
+        while let (number, value) = try? fields.next() {
+            guard case .bytes(let bytes) = value else { continue }
+            switch number {
+            case 1: taskToken = Array(bytes)
+            case 3: identity = Self.name(bytes) ?? ""
+            case 9: namespace = String(decoding: bytes, as: UTF8.self)
+            default: break
+            }
+        }
+    }
+
+    /// Nil for a text that may not be stored.
+    private static func name(_ bytes: ArraySlice<UInt8>) -> String? {
+        guard let text = String(validating: bytes, as: UTF8.self), !bytes.contains(0) else { return nil }
+        return Validation.name(text, "Identity") == nil ? text : nil
+    }
+}
+
+extension RequestRefusal {
+    /// By the field of `Command` that has the fault.
+    private static let commandCauses: [String: Temporal.WorkflowTaskFailedCause] = [
+        "schedule_activity_task_command_attributes": .badScheduleActivityAttributes,
+        "request_cancel_activity_task_command_attributes": .badRequestCancelActivityAttributes,
+        "start_timer_command_attributes": .badStartTimerAttributes,
+        "cancel_timer_command_attributes": .badCancelTimerAttributes,
+        "record_marker_command_attributes": .badRecordMarkerAttributes,
+        "complete_workflow_execution_command_attributes": .badCompleteWorkflowExecutionAttributes,
+        "fail_workflow_execution_command_attributes": .badFailWorkflowExecutionAttributes,
+        "cancel_workflow_execution_command_attributes": .badCancelWorkflowExecutionAttributes,
+        "continue_as_new_workflow_execution_command_attributes": .badContinueAsNewAttributes,
+        "start_child_workflow_execution_command_attributes": .badStartChildExecutionAttributes,
+        "signal_external_workflow_execution_command_attributes": .badSignalWorkflowExecutionAttributes,
+        "request_cancel_external_workflow_execution_command_attributes":
+            .badRequestCancelExternalWorkflowExecutionAttributes,
+        "upsert_workflow_search_attributes_command_attributes": .badSearchAttributes,
+        "modify_workflow_properties_command_attributes": .badModifyWorkflowPropertiesAttributes,
+        "protocol_message_command_attributes": .badUpdateWorkflowExecutionMessage,
+    ]
+
+    fileprivate var cause: Temporal.WorkflowTaskFailedCause {
+        if isForMissingFeature { return .featureDisabled }
+        if path.first == "messages" { return .badUpdateWorkflowExecutionMessage }
+        return path.dropFirst().first.flatMap { Self.commandCauses[$0] } ?? .workflowWorkerUnhandledFailure
+    }
+}

@@ -1,0 +1,239 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// Updates: proposed like a signal, and then waited for until a worker has accepted or answered them.
+extension TemporalService {
+    /// After this time callers hear how far the update has come, and ask again.
+    private static let longPoll = Nanoseconds.seconds(20)
+
+    typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
+    private typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
+
+    func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
+        guard call.accept(request.workflowExecution), call.accept(unless: request.problem) else {
+            return
+        }
+        update(call, prepared(request))
+    }
+
+    private func prepared(_ asked: Temporal.UpdateWorkflowExecutionRequest) -> Temporal.UpdateWorkflowExecutionRequest {
+        var request = asked
+        request.namespace = ""
+        var meta = request.request?.meta ?? Temporal.Meta()
+        if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
+        request.request?.meta = meta
+        return request
+    }
+
+    private func update(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
+        let updateID = request.updateID
+        dispatcher.propose(.update(.init(request: request))) { result in
+            guard let result = call.succeeded(result), case .updating(let run) = result else { return }
+            awaitUpdate(updateID, of: run, until: request.wantedStage, call) { run, stage, outcome in
+                run.response(to: request, stage, outcome, engine.rules)
+            } again: {
+                update(call, request)
+            }
+        }
+    }
+
+    func pollWorkflowExecutionUpdate(
+        _ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest
+    ) {
+        guard call.accept(request.updateRef?.workflowExecution) else { return }
+        guard let updateID = request.updateRef?.updateID else {
+            return call.fail(.invalidArgument, "UpdateRef is not set on request.")
+        }
+        workflows.read(for: call) { _ in
+            runs.find(request.updateRef?.workflowExecution, for: call) { run in
+                let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
+                awaitUpdate(
+                    updateID, of: run, until: wanted == .unspecified ? .admitted : wanted,
+                    call
+                ) { run, stage, outcome in
+                    Temporal.PollWorkflowExecutionUpdateResponse(
+                        outcome: outcome, stage: stage,
+                        updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID))
+                } again: {
+                    call.fail(.notFound, "update \"\(updateID)\" not found")
+                }
+            }
+        }
+    }
+
+    /// Has the run answer an update, and waits as long as it takes.
+    func awaitOutcome(
+        _ call: any ServiceCall, of request: Temporal.UpdateWorkflowExecutionRequest,
+        _ answer: @escaping (UpdateOutcome) -> any WireMessage
+    ) {
+        let updateID = request.updateID
+        dispatcher.propose(.update(.init(request: request))) { result in
+            guard let result = call.succeeded(result), case .updating(let run) = result else { return }
+            awaitUpdate(updateID, of: run, until: .completed, within: nil, call) { _, _, outcome in
+                answer(UpdateOutcome(outcome))
+            } again: {
+                awaitOutcome(call, of: request, answer)
+            }
+        }
+    }
+
+    // MARK: - Waiting
+
+    private func awaitUpdate(
+        _ updateID: String, of index: LogIndex, until wanted: Stage, within duration: Nanoseconds? = Self.longPoll,
+        mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
+    ) {
+        // A full cluster evicts a run as soon as it has ended.
+        runs.find(.index(index), for: call) { run in
+            awaitUpdate(
+                updateID, of: run, until: wanted, within: duration, mayStart: mayStart, call, response, again: again)
+        }
+    }
+
+    /// - Parameter again: called when the run knows nothing of the update: it was rejected before anybody waited here, or the run
+    ///   has ended over it and another run can take it.
+    private func awaitUpdate(
+        _ updateID: String, of run: Execution, until wanted: Stage, within duration: Nanoseconds? = Self.longPoll,
+        mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
+    ) {
+        guard !call.isCancelled else { return }
+        func answer(_ run: Execution, _ rejection: RunWaiters.Rejection?) -> Bool {
+            if let rejection, rejection.updateID.isExactly(updateID) {
+                guard let failure = rejection.failure else {
+                    let reason = "Unable to perform workflow execution update due to unexpected workflow task failure."
+                    ExecutionRejection.notReady(reason).fail(call)
+                    return true
+                }
+                call.respond(response(run, .completed, Temporal.Outcome(value: .failure(failure)).encoded()).encoded())
+                return true
+            }
+            switch run.stage(ofUpdate: updateID, engine.rules) {
+            case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
+            case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
+            case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
+            case .unseen where !mayStart && !isContinued(run):
+                call.fail(.notFound, "workflow update was aborted by closing workflow")
+            case .unseen, .unknown: again()
+            case .accepted, .admitted: return false
+            }
+            return true
+        }
+        if answer(run, nil) { return }
+        let reportStage = {
+            let run = engine.run(run.id.index) ?? run
+            let stage: Stage = run.stage(ofUpdate: updateID, engine.rules) == .accepted ? .accepted : .admitted
+            call.respond(response(run, stage, []).encoded())
+        }
+        runs.wait(for: run, followsChanges: true, call, timeout: duration.map { ($0, reportStage) }, answer: answer)
+    }
+
+    /// Whether another run of its chain has followed it.
+    private func isContinued(_ run: Execution) -> Bool {
+        let newest = engine.run(workflowID: run.request.workflowID)
+        return newest !== run && newest?.state.firstRunID == run.state.firstRunID
+    }
+
+    // MARK: - A start with an update
+
+    func executeMultiOperation(_ call: any ServiceCall, _ request: Temporal.ExecuteMultiOperationRequest) {
+        guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
+            case .updateWorkflow(let update)? = request.operations[1].operation
+        else { return call.fail(.invalidArgument, "Operations have to be [Start, Update].") }
+        if let reason = start.problemBesideUpdate(in: request.namespace) {
+            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: true)
+        }
+        if let reason = update.problem(beside: start, in: request.namespace) {
+            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
+        }
+        startAndUpdate(call, prepared(start), prepared(update))
+    }
+
+    private func startAndUpdate(
+        _ call: any ServiceCall, _ start: Temporal.StartWorkflowExecutionRequest,
+        _ update: Temporal.UpdateWorkflowExecutionRequest
+    ) {
+        let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
+        propose(command, for: call) { result in
+            if case .success(.refused(let rejection)) = result {
+                switch rejection {
+                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.failOperations(call, isOfStart: true)
+                default: return rejection.failOperations(call, isOfStart: false)
+                }
+            }
+            guard let result = call.succeeded(result), case .started(let run, let runID, let isNew, _) = result else {
+                return
+            }
+            // A call starts one run at most: two calls must not terminate each other's runs in turn.
+            awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: !isNew, call) {
+                run, stage, outcome in
+                let started = Temporal.StartWorkflowExecutionResponse(
+                    runID: runID, started: isNew, status: isNew ? .running : run.state.status,
+                    firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run))
+                return Temporal.ExecuteMultiOperationResponse(responses: [
+                    .init(response: .startWorkflow(started)),
+                    .init(response: .updateWorkflow(run.response(to: update, stage, outcome, engine.rules))),
+                ])
+            } again: {
+                startAndUpdate(call, start, update)
+            }
+        }
+    }
+}
+
+extension Execution {
+    fileprivate func response(
+        to request: Temporal.UpdateWorkflowExecutionRequest, _ stage: TemporalService.Stage, _ outcome: [UInt8],
+        _ rules: Rules
+    ) -> Temporal.UpdateWorkflowExecutionResponse {
+        let isRejected = self.stage(ofUpdate: request.updateID, rules) == .unknown
+        return Temporal.UpdateWorkflowExecutionResponse(
+            updateRef: Temporal.UpdateRef(workflowExecution: execution, updateID: request.updateID), outcome: outcome,
+            stage: stage,
+            link: isRejected
+                ? link(reason: "Update rejected")
+                : execution.link(toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted))
+    }
+}
+
+extension Temporal.UpdateWorkflowExecutionRequest {
+    fileprivate var updateID: String { request?.meta?.updateID ?? "" }
+
+    fileprivate var wantedStage: TemporalService.Stage {
+        let stage = waitPolicy?.lifecycleStage ?? .unspecified
+        return stage == .unspecified ? .accepted : stage
+    }
+
+    fileprivate var problem: String? {
+        guard let request, !request.input.isEmpty else { return "Input is not set on request." }
+        let names =
+            Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
+            ?? Validation.name(request.requestID, "RequestId")
+        return names ?? Validation.payload(request.input.count)
+    }
+
+    fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {
+        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+            return "Operation namespace did not match request's namespace."
+        }
+        if !firstExecutionRunID.isEmpty { return "FirstExecutionRunId is not allowed." }
+        if workflowExecution?.runID.isEmpty == false { return "RunId is not allowed." }
+        if workflowExecution?.workflowID.isExactly(start.workflowID) == false {
+            return "WorkflowId is not consistent with previous operation(s)."
+        }
+        return problem
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    fileprivate func problemBesideUpdate(in outer: String) -> String? {
+        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+            return "Operation namespace did not match request's namespace."
+        }
+        if !cronSchedule.isEmpty { return "CronSchedule is not allowed." }
+        if requestEagerExecution { return "RequestEagerExecution is not supported." }
+        return workflowStartDelay.milliseconds > 0 ? "WorkflowStartDelay is not supported." : Validation.start(self)
+    }
+}

@@ -1,0 +1,212 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// What workers ask and report.
+extension TemporalService {
+    // MARK: - Polls
+
+    func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
+        let name = request.taskQueue?.name ?? ""
+        dispatcher.poll(
+            Poller(
+                call: call, key: TaskQueueKey(name: name, kind: .workflow), identity: request.identity,
+                workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky))
+    }
+
+    func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
+        let name = request.taskQueue?.name ?? ""
+        let poller = Poller(
+            call: call, key: TaskQueueKey(name: name, kind: .activity), identity: request.identity,
+            workerKey: request.workerInstanceKey, isSticky: false)
+        dispatcher.poll(poller, ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
+    }
+
+    /// False: the poll has its answer.
+    func accept(_ call: any ServiceCall, pollOf queue: Temporal.TaskQueue?, by workerKey: String) -> Bool {
+        call.accept(unless: Validation.queue(queue?.name ?? "")) && !endsPoll(call, of: workerKey)
+    }
+
+    /// True: the worker has shut down, and the poll has its answer.
+    func endsPoll(_ call: any ServiceCall, of workerKey: String) -> Bool {
+        guard dispatcher.endedWorkers.contains(workerKey, now: node.clock.now) else { return false }
+        call.respond([])
+        return true
+    }
+
+    func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
+        guard call.accept(request.execution) else { return }
+        workflows.execute(.resetStickyQueue(.init(execution: request.execution)), for: call) { _ in
+            Temporal.ResetStickyTaskQueueResponse()
+        }
+    }
+
+    func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
+        dispatcher.workers.recordLast(request.workerHeartbeat, now: dispatcher.now)
+        let sticky = TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow)
+        let types = request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
+        var keys = [sticky]
+        if types.contains(.workflow) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .workflow)) }
+        if types.contains(.activity) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .activity)) }
+        dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
+        dispatcher.abandon(sticky)
+        call.respond(Temporal.ShutdownWorkerResponse())
+    }
+
+    // MARK: - Workflow tasks
+
+    private func token(_ bytes: [UInt8], _ call: any ServiceCall) -> TaskToken? {
+        if !bytes.isEmpty, let token = try? TaskToken(decoding: bytes) { return token }
+        call.fail(.invalidArgument, "the task token is not one that this cluster gave")
+        return nil
+    }
+
+    func respondWorkflowTaskCompleted(
+        _ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest
+    ) {
+        guard let token = token(request.taskToken, call) else { return }
+        var completion = request
+        completion.taskToken = []
+        completion.namespace = ""
+        for place in completion.commands.indices { completion.commands[place].shortenDurations() }
+        clearNamespaceAliases(in: &completion.commands)
+        let command = ExecutionCommand.CompleteWorkflowTask(
+            token: token, request: completion, functions: functions(startedBy: completion.commands, call))
+        workflows.execute(.completeWorkflowTask(command), for: call) { result in
+            guard case .completed(let next, let activities, let resetEventID) = result else { return nil }
+            let run = engine.run(token.run)
+            // They are handed out already: a worker that has gone gives them back.
+            if call.isCancelled {
+                if let next { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: next))) }
+                for token in activities { dispatcher.proposeUntilApplied(.returnActivity(.init(token: token))) }
+            }
+            let tasks = activities.compactMap { run?.activityTaskAnswer($0) }
+            let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
+            return Temporal.RespondWorkflowTaskCompletedResponse(
+                workflowTask: next.flatMap {
+                    dispatcher.workflowTaskAnswer($0, hasCache: true, beside: byteCount)
+                },
+                activityTasks: tasks, resetHistoryEventID: resetEventID)
+        }
+    }
+
+    func respondWorkflowTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskFailedRequest) {
+        guard let token = token(request.taskToken, call) else { return }
+        var failure = request
+        failure.taskToken = []
+        workflows.execute(.failWorkflowTask(.init(token: token, request: failure)), for: call) { _ in
+            Temporal.RespondWorkflowTaskFailedResponse()
+        }
+    }
+
+    func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest) {
+        guard let token = token(request.taskToken, call) else { return }
+        let result = Temporal.WorkflowQueryResult(
+            resultType: request.completedType, answer: request.queryResult, errorMessage: request.errorMessage,
+            failure: request.failure)
+        // Numbers are those of one node.
+        guard token.run == 0, token.scheduledEventID == Int64(bitPattern: node.id.rawValue),
+            dispatcher.queries.answer(token.startedIndex.rawValue, result)
+        else { return call.fail(.notFound, "nobody waits for the answer any more") }
+        call.respond(Temporal.RespondQueryTaskCompletedResponse())
+    }
+
+    // MARK: - Activities
+
+    func recordActivityTaskHeartbeat(
+        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest
+    ) {
+        guard let token = token(request.taskToken, call) else { return }
+        let heartbeat = ExecutionCommand.Heartbeat(
+            target: ActivityTarget(token: token), details: request.details, identity: request.identity)
+        workflows.execute(.heartbeat(heartbeat), for: call) { result in
+            guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
+            return Temporal.RecordActivityTaskHeartbeatResponse(
+                cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
+        }
+    }
+
+    func recordActivityTaskHeartbeatById(
+        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest
+    ) {
+        let target = ActivityTarget(
+            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
+        let heartbeat = ExecutionCommand.Heartbeat(target: target, details: request.details, identity: request.identity)
+        workflows.execute(.heartbeat(heartbeat), for: call) { result in
+            guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
+            return Temporal.RecordActivityTaskHeartbeatByIdResponse(
+                cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
+        }
+    }
+
+    func respondActivityTaskCompleted(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest
+    ) {
+        guard let token = token(request.taskToken, call) else { return }
+        let end = ExecutionCommand.EndActivity(
+            target: ActivityTarget(token: token), identity: request.identity, outcome: .completed,
+            content: request.result)
+        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCompletedResponse() }
+    }
+
+    func respondActivityTaskCompletedById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedByIdRequest
+    ) {
+        let target = ActivityTarget(
+            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
+        let end = ExecutionCommand.EndActivity(
+            target: target, identity: request.identity, outcome: .completed, content: request.result)
+        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCompletedByIdResponse() }
+    }
+
+    func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
+        guard let token = token(request.taskToken, call) else { return }
+        let end = ExecutionCommand.EndActivity(
+            target: ActivityTarget(token: token), identity: request.identity, outcome: .failed,
+            content: request.failure,
+            heartbeatDetails: request.lastHeartbeatDetails)
+        workflows.execute(.endActivity(end), for: call) { _ in
+            Temporal.RespondActivityTaskFailedResponse(failures: end.replacedFailures)
+        }
+    }
+
+    func respondActivityTaskFailedById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest
+    ) {
+        let target = ActivityTarget(
+            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
+        let end = ExecutionCommand.EndActivity(
+            target: target, identity: request.identity, outcome: .failed, content: request.failure,
+            heartbeatDetails: request.lastHeartbeatDetails)
+        workflows.execute(.endActivity(end), for: call) { _ in
+            Temporal.RespondActivityTaskFailedByIdResponse(failures: end.replacedFailures)
+        }
+    }
+
+    func respondActivityTaskCanceled(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest
+    ) {
+        guard let token = token(request.taskToken, call) else { return }
+        let end = ExecutionCommand.EndActivity(
+            target: ActivityTarget(token: token), identity: request.identity, outcome: .canceled,
+            content: request.details)
+        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCanceledResponse() }
+    }
+
+    func respondActivityTaskCanceledById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledByIdRequest
+    ) {
+        let target = ActivityTarget(
+            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
+        let end = ExecutionCommand.EndActivity(
+            target: target, identity: request.identity, outcome: .canceled, content: request.details)
+        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCanceledByIdResponse() }
+    }
+}
+
+extension ExecutionCommand.EndActivity {
+    fileprivate var replacedFailures: [[UInt8]] {
+        content.count > Validation.payloadByteCountMax
+            ? [Temporal.Failure.tooLarge(content, isRetryable: false).encoded()] : []
+    }
+}

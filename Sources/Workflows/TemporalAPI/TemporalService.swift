@@ -1,0 +1,232 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralModel
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// `temporal.api.workflowservice.v1.WorkflowService`: what clients ask. The calls of workers stand in TemporalService+Workers, those
+/// about the server itself in TemporalService+Server.
+///
+/// Commands go through the log, and reads wait until this node has everything that was acknowledged before. The router has checked
+/// the namespace, and has brought the calls that need the leader to it.
+struct TemporalService {
+    let workflows: Workflows
+
+    var node: NodeContext { workflows.node }
+    var engine: ExecutionMachine { workflows.engine }
+    var runs: Runs { workflows.runs }
+    var dispatcher: TaskDispatcher { workflows.dispatcher }
+
+    // MARK: - Starting
+
+    func startWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.StartWorkflowExecutionRequest) {
+        guard let request = checked(request, call) else { return }
+        execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
+            guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
+            if let task, call.isCancelled { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: task))) }
+            let run = engine.run(index)
+            return Temporal.StartWorkflowExecutionResponse(
+                runID: runID,
+                eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
+                started: isNew, status: run?.state.status ?? .unspecified,
+                firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run))
+        }
+    }
+
+    func signalWithStartWorkflowExecution(
+        _ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest
+    ) {
+        guard let start = checked(request.start, call) else { return }
+        guard call.accept(unless: Validation.signal(request.signal)) else { return }
+        guard request.workflowIDConflictPolicy != .fail else {
+            return call.fail(
+                .invalidArgument,
+                "Invalid WorkflowIDConflictPolicy: WORKFLOW_ID_CONFLICT_POLICY_FAIL is not supported for this operation."
+            )
+        }
+        execute(.init(runID: node.makeRunID(), request: start, signal: request.signal), for: call) { result in
+            guard case .started(let index, let runID, let isNew, _) = result else { return nil }
+            return Temporal.SignalWithStartWorkflowExecutionResponse(
+                runID: runID, started: isNew,
+                firstExecutionRunID: engine.run(index)?.state.firstRunID ?? runID,
+                signalLink: Temporal.WorkflowExecution(workflowID: request.workflowID, runID: runID)
+                    .link(toRequest: request.requestID, .workflowExecutionSignaled))
+        }
+    }
+
+    private func execute(
+        _ start: ExecutionCommand.Start, for call: any ServiceCall,
+        response: @escaping (ExecutionResult) -> (any WireMessage)?
+    ) {
+        propose(start, for: call) { call.respond(to: $0, with: response) }
+    }
+
+    /// Proposes the start. If earlier runs decide about it, the command tells the engine about an evicted one.
+    func propose(
+        _ start: ExecutionCommand.Start, for call: any ServiceCall,
+        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
+        guard let start = withFunction(start, call) else { return }
+        let id = start.request.workflowID
+        guard engine.needsFormerRun(start) else { return propose(start, orAgainFor: call, completion) }
+        runs.formerRun(id, for: start) { result in
+            switch result {
+            case .success(let former):
+                var start = start
+                start.former = former
+                propose(start, orAgainFor: call, completion)
+            case .failure(let error):
+                call.fail(.unavailable, "earlier runs of the workflow cannot be looked up: \(error)")
+            }
+        }
+    }
+
+    private func propose(
+        _ start: ExecutionCommand.Start, orAgainFor call: any ServiceCall,
+        _ completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
+        dispatcher.propose(.start(start)) { result in
+            // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
+            if case .success(.refused(.outdated)) = result, !call.isCancelled {
+                return propose(start, for: call, completion: completion)
+            }
+            completion(result)
+        }
+    }
+
+    /// Nil: the call has failed.
+    func checked(
+        _ request: Temporal.StartWorkflowExecutionRequest, _ call: any ServiceCall
+    ) -> Temporal.StartWorkflowExecutionRequest? {
+        call.accept(unless: Validation.start(request)) ? prepared(request) : nil
+    }
+
+    func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
+        var request = request
+        if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
+        request.shortenDurations()
+        return request
+    }
+
+    // MARK: - Signals and ends
+
+    func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
+        guard call.accept(request.workflowExecution) else { return }
+        guard call.accept(unless: Validation.signal(request)) else { return }
+        workflows.execute(.signal(.init(request: request)), for: call) { _ in
+            var execution = request.workflowExecution ?? .init()
+            if execution.runID.isEmpty {
+                execution.runID = engine.run(workflowID: execution.workflowID)?.state.runID ?? ""
+            }
+            return Temporal.SignalWorkflowExecutionResponse(
+                link: execution.link(toRequest: request.requestID, .workflowExecutionSignaled))
+        }
+    }
+
+    func requestCancelWorkflowExecution(
+        _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
+    ) {
+        guard call.accept(request.workflowExecution) else { return }
+        workflows.execute(.cancel(.init(request: request)), for: call) { _ in
+            Temporal.RequestCancelWorkflowExecutionResponse()
+        }
+    }
+
+    func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
+        guard call.accept(request.workflowExecution) else { return }
+        var request = request
+        if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
+        workflows.execute(.terminate(.init(request: request)), for: call) { _ in
+            Temporal.TerminateWorkflowExecutionResponse()
+        }
+    }
+
+    // MARK: - Queries
+
+    func queryWorkflow(_ call: any ServiceCall, _ request: Temporal.QueryWorkflowRequest) {
+        guard call.accept(request.execution) else { return }
+        guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
+        guard !query.queryType.isEmpty else { return call.fail(.invalidArgument, "QueryType is not set on request.") }
+        let size = query.queryArgs.count + query.header.count
+        guard call.accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size)) else {
+            return
+        }
+        workflows.read(for: call) { _ in
+            runs.find(request.execution, for: call) { run in
+                if run.isRejected(by: request.queryRejectCondition) {
+                    return call.respond(
+                        Temporal.QueryWorkflowResponse(
+                            queryRejected: Temporal.QueryRejected(status: run.state.status),
+                            link: run.link(reason: "Query rejected")))
+                }
+                if let function = run.function { return answer(call, query, of: function) }
+                guard dispatcher.isLeading else { return call.fail(.unavailable, "another node leads: ask again") }
+                dispatcher.queries.ask(call, query, of: run)
+            }
+        }
+    }
+
+    /// A Swift workflow answers with what it has published.
+    private func answer(_ call: any ServiceCall, _ query: Temporal.WorkflowQuery, of function: WorkflowRun) {
+        let value = function.published(query.queryType)
+        guard value != nil || query.queryType == WorkflowRun.progressKey else {
+            let reason = "the Swift workflow has published no '\(query.queryType)': check the name, or ask later"
+            return call.failQuery(reason, Temporal.Failure(message: reason, source: "Swift").encoded())
+        }
+        call.respond(Temporal.QueryWorkflowResponse(queryResult: (value ?? .null).list))
+    }
+}
+
+extension Execution {
+    fileprivate func isRejected(by condition: Temporal.QueryRejectCondition) -> Bool {
+        switch condition {
+        case .notOpen: !isRunning
+        case .notCompletedCleanly: !isRunning && state.status != .completed
+        default: false
+        }
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    /// To what this request has left in the run.
+    func link(to runID: String, _ run: Execution?) -> Temporal.Link {
+        let execution = Temporal.WorkflowExecution(workflowID: workflowID, runID: runID)
+        guard run?.hasAttached(requestID) == true else { return execution.startLink }
+        return execution.link(toRequest: requestID, .workflowExecutionOptionsUpdated)
+    }
+}
+
+extension Temporal.SignalWithStartWorkflowExecutionRequest {
+    fileprivate var start: Temporal.StartWorkflowExecutionRequest {
+        Temporal.StartWorkflowExecutionRequest(
+            namespace: namespace, workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue,
+            input: input,
+            workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
+            workflowTaskTimeout: workflowTaskTimeout, identity: identity, requestID: requestID,
+            workflowIDReusePolicy: workflowIDReusePolicy, retryPolicy: retryPolicy, cronSchedule: cronSchedule,
+            memo: memo,
+            searchAttributes: searchAttributes, header: header, workflowStartDelay: workflowStartDelay,
+            workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority,
+            links: links)
+    }
+
+    fileprivate var signal: Temporal.SignalWorkflowExecutionRequest {
+        Temporal.SignalWorkflowExecutionRequest(
+            signalName: signalName, input: signalInput, identity: identity, requestID: requestID, header: header,
+            links: links)
+    }
+}
+
+extension ServiceCall {
+    /// For a call about one run. False: it has failed.
+    func accept(_ execution: Temporal.WorkflowExecution?) -> Bool {
+        let isNamed = execution.map { !$0.workflowID.isEmpty || !$0.runID.isEmpty } ?? false
+        return accept(unless: isNamed ? nil : "WorkflowId is not set on request.")
+    }
+}
+
+extension NodeContext {
+    func makeRunID() -> String { UUIDText.make(milliseconds: clock.wallMilliseconds, &random) }
+}

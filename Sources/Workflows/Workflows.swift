@@ -1,0 +1,199 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralModel
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralRuntime
+import RaftoralTelemetry
+import RaftoralTemporalMessages
+
+/// The workflows of one group on this node: passes what the engine has applied to the task queues, the waiting calls and the Swift
+/// runtime, and gives the handlers of both APIs and of the features their way to the log. Confined to the loop.
+package final class Workflows: GroupService {
+    /// The one namespace that there is.
+    package static let namespace = "default"
+
+    package let group: any Group
+    package let node: NodeContext
+    package let machine: EngineMachine
+    package let runs: Runs
+    let dispatcher: TaskDispatcher
+    let registry: WorkflowRegistry
+    let ownership: RunOwnership
+    private let deadlines: RunDeadlines
+    private var jobs: [any GroupService]
+
+    package init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
+        (self.group, node, self.machine, self.registry) = (group, group.node, machine, registry)
+        runs = Runs(group, machine)
+        dispatcher = TaskDispatcher(group, machine)
+        ownership = RunOwnership(group, machine, registry: registry)
+        deadlines = RunDeadlines(group, machine, runs, dispatcher)
+        jobs = [SettingsReconciler(group, machine)]
+    }
+
+    package var engine: ExecutionMachine { machine.engine }
+
+    /// Serves both APIs.
+    package func register(on router: Router) {
+        router.namespaces = [Self.namespace] + (node.configuration.development?.namespaces ?? [])
+        router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }
+        router.obstacleToRuns = { [self] in node.phase == .stopped ? nil : conversionObstacle }
+        WorkflowService(workflows: self).register(on: router)
+        VariableService(workflows: self).register(on: router)
+        TemporalService(workflows: self).register(on: router)
+    }
+
+    /// Adds the job of a feature. It gets `tick`, `reconcile`, `didInstallSnapshot`, `collect` and `stop`.
+    package func add(_ job: any GroupService) { jobs.append(job) }
+
+    // MARK: - For handlers
+
+    /// Reads once this node has everything that was acknowledged before the call, or at once if a stale answer will do.
+    package func read(stale: Bool = false, for call: any ServiceCall, _ body: @escaping (ExecutionMachine) -> Void) {
+        if stale { return body(engine) }
+        group.readBarrier { [machine] result in
+            switch result {
+            case .success: body(machine.engine)
+            case .failure(let error): call.fail(error)
+            }
+        }
+    }
+
+    /// Proposes the command, and answers the call with what `response` makes of its result.
+    package func execute(
+        _ command: ExecutionCommand, for call: any ServiceCall,
+        response: @escaping (ExecutionResult) -> (any WireMessage)?
+    ) {
+        dispatcher.propose(command) { call.respond(to: $0, with: response) }
+    }
+
+    /// As the other `execute`, for the commands of Raftoral's own API.
+    func execute(_ command: Command, for call: any ServiceCall, response: @escaping (CommandResult) -> [UInt8]?) {
+        group.propose(command) { outcome in
+            switch outcome {
+            case .success(let result):
+                if let bytes = response(result) { call.respond(bytes) } else { call.fail(result.status) }
+            case .failure(let failure): call.fail(failure)
+            }
+        }
+    }
+
+    /// Answers `SendMessage` with a command, once that is applied.
+    package func propose(_ call: any ServiceCall, _ envelope: RaftEnvelope) {
+        guard let command = envelope.command, envelope.groupID == .membership || envelope.groupID == group.id else {
+            return call.respond(
+                MessageResponse(success: false, error: "there is no workflow group \(envelope.groupID) here"))
+        }
+        execute(command, for: call) { result in
+            guard case .refused(let refusal) = result else { return MessageResponse(success: true).encoded() }
+            return MessageResponse(success: false, error: refusal.description).encoded()
+        }
+    }
+
+    package var workers: WorkerList {
+        get { dispatcher.workers }
+        _modify { yield &dispatcher.workers }
+    }
+
+    // MARK: - Following the group
+
+    package func didApply() {
+        if !machine.runtimeEffects.isEmpty {
+            var effects: [Effect] = []
+            swap(&effects, &machine.runtimeEffects)
+            ownership.handle(effects)
+        }
+        dispatcher.followLeader()
+        guard !machine.effects.isEmpty else { return }
+        var effects = machine.effects.take()
+        if effects.contains(where: \.isForgotten) { runs.evictedAt = group.appliedIndex }
+        dispatcher.handle(effects)
+        runs.waiters.handle(effects)
+        deadlines.advanceDueRuns()
+        machine.effects.release(&effects)
+    }
+
+    package func didInstallSnapshot() {
+        // The store has what the snapshot's machine had evicted only once it has taken the image over.
+        runs.evictedAt = group.appliedIndex
+        ownership.didInstallSnapshot()
+        runs.waiters.recheckAll()
+        for job in jobs { job.didInstallSnapshot() }
+    }
+
+    package func tick() {
+        deadlines.advanceDueRuns()
+        dispatcher.tick()
+        for job in jobs { job.tick() }
+    }
+
+    package func reconcile(now: Nanoseconds) {
+        ownership.reconcile(now: now)
+        for job in jobs { job.reconcile(now: now) }
+    }
+
+    package func drain() { runs.waiters.failAll() }
+
+    package func stop() {
+        ownership.runtime.stop()
+        runs.waiters.failAll()
+        for job in jobs { job.stop() }
+    }
+
+    package var unreadyReason: String? { conversionObstacle }
+
+    private var conversionObstacle: String? {
+        guard let former = engine.formerRuns else { return nil }
+        guard group.appliedIndex > 0 else { return "group \(group.id) has not caught up" }
+        return group.protocolLevel < Version.engineLevel
+            ? "the workflows of release 0.1.0 wait until no member runs that release: upgrade all nodes"
+            : "\(former.runCount) workflows of release 0.1.0 are being converted: try again in a moment"
+    }
+
+    package func collect(into exposition: inout Exposition) {
+        let (labels, runtime) = ([("group", "\(group.id)")], ownership.runtime)
+        exposition.gauge("raftoral_waiting_results", "Calls that wait for a run.", runs.waiters.count)
+        for status in WorkflowStatus.allCases {
+            exposition.gauge(
+                "raftoral_workflow_runs", "Runs that are remembered, by status.",
+                engine.count(of: status),
+                labels + [("status", "\(status)")])
+        }
+        exposition.gauge(
+            "raftoral_workflow_state_bytes", "Runs and variables, as they count for the limit of the state.",
+            engine.byteCount + engine.otherByteCount, labels)
+        exposition.gauge(
+            "raftoral_workflow_state_bytes_max", "The limit of the state.", node.limits.workflow.stateByteCountMax,
+            labels)
+        exposition.gauge("raftoral_variables", "Variables.", engine.variables.count, labels)
+        exposition.gauge(
+            "raftoral_workflow_executing", "Runs that this node executes.", runtime.executingRunCount, labels)
+        exposition.gauge(
+            "raftoral_workflow_queued", "Runs of this node that wait for their turn.", runtime.queuedRunCount, labels)
+        exposition.gauge(
+            "raftoral_workflow_parked", "Runs of this node that only wait for timers.", runtime.parkedRunCount, labels)
+        for job in jobs { job.collect(into: &exposition) }
+    }
+
+    // MARK: - For watchdogs, and for tests that let time pass
+
+    /// Workflow code that has the loop at the moment, as any thread may ask.
+    package var loopOccupant: @Sendable () -> LoopOccupant? { ownership.runtime.loopOccupant }
+
+    /// True when no Swift workflow does anything until time passes, or a call comes.
+    package var isAtRest: Bool {
+        group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && ownership.runtime.isAtRest
+            && (millisecondsToNextDeadline ?? 1) > 0
+    }
+
+    /// Until time brings something to a workflow; 0: it has. Nil: time alone brings nothing.
+    package var millisecondsToNextDeadline: Int64? {
+        engine.nextDeadlineMilliseconds.map { max(0, $0 - group.milliseconds) }
+    }
+
+    /// Looks for what is due, without waiting for the next tick.
+    package func timeHasPassed() { deadlines.advanceDueRuns() }
+}

@@ -1,0 +1,117 @@
+import RaftoralAccess
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralReactor
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralTransport
+import XCTest
+
+/// The steps between a connection and a handler, over a loopback reactor.
+final class RouterTests: XCTestCase {
+    private final class Member: RoutedGroup {
+        var isLeader = false
+        var leaderAddress: HostPort?
+        var protocolLevel = Version.protocolLevel
+        let isRunning = true
+        private(set) var answer: [UInt8] = []
+        var served: [String] = []
+        private(set) var address = HostPort(host: "127.0.0.1", port: 0)
+        private(set) lazy var router = Router(server: server, group: self, environment: environment, limits: limits)
+        let environment: Environment
+        private let loop: EventLoop
+        private let server: GRPCServer
+        private var limits = Limits()
+        private var listener: (any Listener)?
+
+        init(_ loop: EventLoop, policy: String? = nil) throws {
+            self.loop = loop
+            environment = loop.environment(disk: FileDisk(), randomSeed: 1)
+            limits.node.proposalTimeoutMilliseconds = 50
+            server = GRPCServer(clock: environment.clock, turns: environment.turns, limits: limits.wire)
+            router.namespaces = ["default"]
+            router.serve { [unowned self] (call, request: Temporal.DescribeTaskQueueRequest) in
+                served.append(call.callID)
+                call.fail(.notFound, "no queue")
+            }
+            router.serve { (call, _: PutRequest) in call.respond(PutResponse(revision: 1)) }
+            router.refuse("/other.Service/Method", with: GRPCStatus(.unimplemented, "not here"))
+            router.open(access: try policy.map { AccessControl(.init(policy: try AccessPolicy(parsing: $0))) })
+            listener = try environment.network.listen(on: address, accept: server.accept)
+            address = try XCTUnwrap(listener?.address)
+        }
+
+        func makeRequestID() -> String { "forwarded" }
+
+        func ask(_ path: String, _ request: [UInt8] = []) throws -> GRPCStatus {
+            let channel = GRPCChannel(
+                network: environment.network, clock: environment.clock, turns: environment.turns, target: address,
+                limits: limits.wire, random: SeededRandom(seed: 1))
+            defer { channel.close() }
+            var status: GRPCStatus?
+            _ = channel.unary(path, request, timeout: .seconds(120), waitForReady: false) { [self] result in
+                answer = (try? result.get()) ?? []
+                if case .failure(let failure) = result { status = failure } else { status = GRPCStatus(.ok, "") }
+            }
+            loop.run(until: { status != nil })
+            return try XCTUnwrap(status)
+        }
+
+        func describeQueue(namespace: String = "default") throws -> GRPCStatus {
+            let request = Temporal.DescribeTaskQueueRequest(namespace: namespace)
+            return try ask(Temporal.DescribeTaskQueueRequest.methodPath, request.encoded())
+        }
+    }
+
+    private func makeLoop() throws -> EventLoop {
+        let loop = try EventLoop()
+        closing.append(loop)
+        return loop
+    }
+
+    private var closing: [EventLoop] = []
+
+    override func tearDown() { for loop in closing { loop.close() } }
+
+    func test_theLeaderAnswersWhicheverNodeIsAsked() throws {
+        let loop = try makeLoop()
+        let (leader, follower) = (try Member(loop), try Member(loop))
+        leader.isLeader = true
+        // The call waits until a leader is known.
+        _ = follower.environment.clock.schedule(after: .milliseconds(30)) { follower.leaderAddress = leader.address }
+        XCTAssertEqual(try follower.describeQueue().message, "no queue")
+        XCTAssertEqual(try leader.describeQueue().message, "no queue")
+        XCTAssertEqual(leader.served, ["forwarded", ""])
+        XCTAssertEqual(follower.served, [])
+    }
+
+    func test_levelNamespaceAndConversionKeepACallFromItsHandler() throws {
+        let member = try Member(try makeLoop())
+        member.isLeader = true
+        XCTAssertEqual(try member.describeQueue(namespace: "other").message, "Namespace other is not found.")
+        member.router.obstacleToRuns = { "converting" }
+        XCTAssertEqual(try member.describeQueue().message, "converting")
+        member.protocolLevel = 2
+        XCTAssertTrue(try member.describeQueue().message.hasPrefix("not before all nodes"))
+        XCTAssertEqual(member.served, [])
+        XCTAssertEqual(try member.ask(PutRequest.methodPath).code, .ok, "variables need neither")
+        XCTAssertEqual(try member.ask(PutRequest.methodPath, [0xFF]).code, .invalidArgument)
+    }
+
+    func test_onlyMethodsOfTheLeaderCanBeForwarded() throws {
+        let request = ForwardedCall(method: PutRequest.methodPath, request: [], callID: "id")
+        let member = try Member(try makeLoop())
+        XCTAssertEqual(try member.ask(ForwardedCall.methodPath, request.encoded()).code, .ok)
+        XCTAssertEqual(try ForwardedAnswer(decoding: member.answer).code, UInt32(GRPCCode.unimplemented.rawValue))
+    }
+
+    func test_rolesComeFromTheTable() throws {
+        let member = try Member(try makeLoop(), policy: "anyone reader")
+        member.isLeader = true
+        XCTAssertEqual(try member.describeQueue().code, .notFound)
+        XCTAssertEqual(try member.ask(PutRequest.methodPath).code, .unauthenticated)
+        XCTAssertEqual(try member.ask("/other.Service/Method").message, "not here")
+        XCTAssertEqual(try member.ask("/other.Service/Unknown").code, .unimplemented)
+    }
+}

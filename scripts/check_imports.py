@@ -1,0 +1,55 @@
+"""Holds the sources to the table `imports` of Package.swift, and to the rules for calls. Prints one line for each mistake.
+
+SwiftPM alone accepts an import of any module that lies below a dependency.
+"""
+
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+IMPORT = re.compile(r"^(?:@\w+(?:\(\w+\))? )*(?:\w+ )?import (?:(?:struct|class|enum|func|protocol|var|let|typealias) )?(\w+)")
+# The functions of a C library are called in one module only.
+C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "nghttp2_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage"}
+FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
+LOGGER_CALL = re.compile(r"logger\.(trace|debug|info|notice|warning|error|critical|log)\(")
+# Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.
+RATE_LIMITED = {"Access", "Cluster", "Features", "Legacy", "Node", "Reactor", "Router", "Transport", "Workflows"}
+
+
+def rules(manifest: str) -> dict[str, set[str]]:
+    table = manifest.split("let imports: KeyValuePairs = [")[1].split("\n]")[0]
+    return {folder: set(names.split()) for folder, names in re.findall(r'"([\w/]+)":\s+"([^"]*)"', table)}
+
+
+def mistakes(root: Path) -> Iterator[str]:
+    for folder, allowed in rules((root / "Package.swift").read_text()).items():
+        used = set()
+        for path in sorted((root / "Sources" / folder).rglob("*.swift")):
+            for number, line in enumerate(path.read_text().splitlines(), 1):
+                place = f"{path.relative_to(root)}:{number}"
+                if found := IMPORT.match(line):
+                    name = "swift-distributed-tracing" if found[1] == "Tracing" else found[1].removeprefix("Raftoral") or found[1]
+                    used.add(name)
+                    if name not in allowed | {"Base", "Telemetry"}:
+                        yield f"{place}: {folder} may not import {name}: see `imports` in Package.swift"
+                yield from (f"{place}: {mistake}" for mistake in call_mistakes(line, folder, path))
+        # A new feature finds its imports allowed.
+        for name in sorted(allowed - used) if folder != "Features" else []:
+            yield f"Package.swift: no file of {folder} imports {name}: remove it from `imports`"
+
+
+def call_mistakes(line: str, folder: str, path: Path) -> Iterator[str]:
+    for prefix, module in C_CALLS.items():
+        if folder != module and re.search(rf"\b{prefix}[a-z]\w*\(", line):
+            yield f"{prefix}… is called outside of {module}"
+    if found := FORBIDDEN_CALL.search(line):
+        yield f"'{found[0].strip()}' traps or blocks the loop"
+    if folder in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line):
+        yield "the line passes the rate limit: use NodeContext.log"
+
+
+if __name__ == "__main__":
+    lines = list(mistakes(Path(sys.argv[1] if len(sys.argv) > 1 else ".")))
+    sys.stderr.writelines(f"{line}\n" for line in lines)
+    sys.exit(bool(lines))

@@ -1,0 +1,78 @@
+"""Prints the table of methods as Swift.
+
+usage: python3 scripts/messages/methods.py DESCRIPTORS TABLE
+
+DESCRIPTORS has all services of a node, and TABLE is proto/methods.toml. Fails unless each rpc has a row with a role.
+"""
+
+from __future__ import annotations
+
+import sys
+import tomllib
+from pathlib import Path
+
+import descriptors
+from names import lower_camel
+from swift import HEADER
+
+Row = dict[str, str | int | bool]
+
+# The columns of a row, and their labels in Swift's `Method`.
+COLUMNS = {
+    "role": "role",
+    "namespace": "hasNamespace",
+    "level": "level",
+    "runs": "needsRuns",
+    "node": "node",
+    "unready": "whenUnready",
+    "size": "size",
+}
+
+
+class TableError(Exception):
+    pass
+
+
+def literal(value: str | int | bool) -> str:
+    if isinstance(value, str):
+        return ".operator_" if value == "operator" else "." + lower_camel(value.replace(" ", "_"))
+    return str(value).lower()
+
+
+def rows(service: descriptors.Service, table: dict[str, Row]) -> list[str]:
+    defaults = table.pop("all", {})
+    if "role" in defaults:
+        raise TableError(f"{service.full_name}.all has a role: give each method its own")
+    lines = []
+    for method in service.methods:
+        row = defaults | table.pop(method.name, {})
+        if "role" not in row:
+            raise TableError(f'{method.path} has no role: add `{method.name} = {{ role = "…" }}` to ["{service.full_name}"]')
+        if unknown := row.keys() - COLUMNS.keys():
+            raise TableError(f"{method.path} has the unknown column '{min(unknown)}': use {', '.join(COLUMNS)}")
+        columns = ", ".join(f"{label}: {literal(row[name])}" for name, label in COLUMNS.items() if name in row)
+        lines.append(f'        Method("{method.path}", {columns}),')
+    if table:
+        raise TableError(f"{service.full_name} has no rpc {min(table)}: remove its row")
+    return lines
+
+
+def main(arguments: list[str]) -> int:
+    if len(arguments) != 2:
+        print(__doc__, file=sys.stderr)
+        return 2
+    source, path = map(Path, arguments)
+    table = tomllib.loads(path.read_text())
+    services = [service for file in descriptors.read(source.read_bytes()) for service in file.services]
+    try:
+        lines = [line for service in services for line in rows(service, table.get(service.full_name, {}))]
+    except TableError as error:
+        print(f"{path}: {error}", file=sys.stderr)
+        return 1
+    head = [HEADER.format(origin=path.name), "import RaftoralBase", "", "extension Method {", "    package static let all: [Method] = ["]
+    print("\n".join([*head, *lines, "    ]", "}"]))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

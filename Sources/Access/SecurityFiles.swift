@@ -41,6 +41,7 @@ public struct LoadedSecurity: Sendable, Equatable {
 }
 
 extension SecurityFiles {
+    /// A file with certificates, a key, tokens or access rules.
     public static let fileByteCountMax = 1 << 20
 
     /// Reads all files. Blocks.

@@ -9,6 +9,7 @@ public struct ChunkedSortedSet<Element: Comparable> {
 
     @inlinable public var count: Int { storedCount }
 
+    /// Elements of one chunk of a sorted set. A larger chunk is split.
     @inlinable static var bucketCountMax: Int { 256 }
 
     @inlinable public var isEmpty: Bool { count == 0 }

@@ -4,7 +4,7 @@ public struct DoubleBuffer<Element> {
     @usableFromInline var filled: [Element] = []
     @usableFromInline var spare: [Element] = []
 
-    /// Room for more elements than that is not kept.
+    /// Elements for which an emptied queue keeps its memory.
     @usableFromInline static var keptCapacityMax: Int { 1024 }
 
     @inlinable

@@ -27,28 +27,35 @@ public struct Limits: Sendable {
 
 /// Raft timing and flow. Ticks are `tickMilliseconds` long.
 public struct RaftLimits: Sendable {
+    /// The length of a tick, the unit of Raft's timeouts.
     public var tickMilliseconds: UInt64 = 50
+    /// The time between two heartbeats of a leader.
     public var heartbeatTicks = 2
     /// Elections begin after this many silent ticks, up to twice as many, drawn anew each time.
     public var electionTicks = 12
+    /// The entries of one append message. A larger entry travels alone.
     public var messageByteCountMax: UInt64 = 1 << 20
+    /// Append messages that one follower has not acknowledged.
     public var inflightMessageCountMax = 256
     /// Data of the entries on their way to one follower. All groups' together fit into the queue of its connection, twice:
     /// what the queue drops is read from the log and encoded for nothing.
     public var inflightByteCountMax: UInt64 = 8 << 20
     /// Committed entries that are applied in one go.
     public var committedByteCountPerReadyMax: UInt64 = 256 << 10
+    /// Entries that a leader has appended and not yet applied. It drops further proposals.
     public var uncommittedByteCountMax: UInt64 = 64 << 20
 
     public init() {}
 }
 
 public struct LogLimits: Sendable {
+    /// The size of one file of the log.
     public var segmentByteCount: UInt64 = 64 << 20
     /// One record: an entry with its data.
     public var recordByteCountMax: UInt64 = 16 << 20
     /// A batch is written in one piece; what is more waits for the next.
     public var batchByteCountMax: UInt64 = 8 << 20
+    /// One snapshot that a `ClusterTransport` receives.
     public var snapshotByteCountMax: UInt64 = 1 << 30
     /// With more segments than this, a group whose entries keep the oldest one is compacted, however few they are.
     public var segmentCountMax = 8
@@ -72,7 +79,9 @@ public struct StateLimits: Sendable {
 }
 
 public struct WireLimits: Sendable {
+    /// One gRPC message, also after decompression.
     public var messageByteCountMax = 4 << 20
+    /// The headers of one call.
     public var headerListByteCountMax = 16 << 10
     /// A header block that continues beyond this ends its connection. Up to here, and above `headerListByteCountMax`, it is
     /// a call that fails.
@@ -82,21 +91,27 @@ public struct WireLimits: Sendable {
     /// Memory for the open calls of one server: each counts with its headers, its request and `callOverheadByteCount`. A
     /// connection may take as much as all of them leave free, and always `reservedCallByteCount`. Further calls fail.
     public var openCallByteCountMax = 512 << 20
+    /// Memory that every connection may use for open calls, whatever the others use.
     public var reservedCallByteCount = 256 << 10
+    /// What an open call counts for, beside its headers and its request.
     public static let callOverheadByteCount = 2 << 10
     /// After so many refused calls a connection reads no more until their answers are written.
     public var unsentRefusalCountMax = 1024
-    /// With as many, a new one takes the place of one without calls. Never more than the process has descriptors for.
+    /// Connections of one server, if file descriptors allow. Then a new one replaces one without calls.
     public var connectionCountMax = 16_384
     /// Connections looked at to find one without calls.
     public var idleSearchCountMax = 256
+    /// The flow-control window of a stream.
     public var streamWindowByteCount: Int32 = 1 << 20
+    /// The flow-control window of a connection.
     public var connectionWindowByteCount: Int32 = 8 << 20
+    /// Silence after which a connection gets a PING.
     public var keepaliveIntervalMilliseconds: UInt64 = 30_000
+    /// The time for the answer to that PING. Then the connection is closed.
     public var keepaliveTimeoutMilliseconds: UInt64 = 10_000
-    /// A client's connection without calls that was silent for longer is asked for a sign of life before it gets a call; one
-    /// that gives none within the second time is replaced.
+    /// Idle time after which a client checks a connection with a PING before it sends a call on it.
     public var idleConnectionTrustMilliseconds: UInt64 = 2_000
+    /// The time for the answer to that PING. Then the client opens a new connection.
     public var idleProbeTimeoutMilliseconds: UInt64 = 2_000
     /// From accept to the end of the client preface and its SETTINGS.
     public var handshakeTimeoutMilliseconds: UInt64 = 10_000
@@ -111,37 +126,40 @@ public struct WireLimits: Sendable {
     public var streamOutputHighWatermarkByteCount = 256 << 10
     /// Output waiting in one stream beyond which the call fails: its handler did not stop writing.
     public var streamOutputByteCountMax = 64 << 20
-    /// Received messages that are incomplete or not yet taken by their handlers, in one connection and in all
-    /// connections of one server or channel. A call that needs more fails.
+    /// Received messages of one connection that no handler has taken yet. A call that needs more fails.
     public var inboundByteCountPerConnectionMax = 64 << 20
+    /// The same for all connections of one server or channel.
     public var inboundByteCountMax = 512 << 20
-    /// What waits to be sent, in one connection and in all connections of one server. A call that would add more fails, and
-    /// so does one whose connection would hold more than the others leave free.
+    /// Unsent output of one connection, if the others leave as much free. A call that would add more fails.
     public var outboundByteCountPerConnectionMax = 128 << 20
+    /// Unsent output of all connections of one server.
     public var outboundByteCountMax = 256 << 20
     /// Once calls fail for want of this room, connections that take nothing for so long are cut.
     public var stalledOutputMilliseconds: UInt64 = 2_000
-    /// What streams and frames have given back and is kept for the next ones, for all connections of one server or channel.
+    /// Memory of ended streams and frames that one server or channel keeps for reuse.
     public var keptSessionByteCountMax = 4 << 20
     /// What decompression of messages may read and write in one turn of one server or channel. What is over it waits
     /// for the next turn.
     public var inflatedByteCountPerTurnMax = 256 << 10
-    /// Answers in kind to a caller that compresses: only messages of this size and more are compressed, and so many
-    /// bytes of them in one turn of one server; the others go as they are.
+    /// The smallest answer that is compressed for a caller that compresses.
     public var compressedByteCountMin = 1 << 10
+    /// Answers that one server compresses in one turn. It sends further ones uncompressed.
     public var compressedByteCountPerTurnMax = 1 << 20
-    /// Frames of a peer that cost work and bring none, above all RST_STREAM, and our own that it provokes: as many at once, then so many per second.
+    /// Frames that achieve nothing, such as RST_STREAM, which a connection may send or provoke at once.
     public var unproductiveFrameBurstMax: UInt64 = 4096
+    /// The rate of such frames that a connection may keep up.
     public var unproductiveFramesPerSecondMax: UInt64 = 256
-    /// A call that its caller gives up after this time, or at its deadline, is no such frame: it takes only
-    /// `abandonedCallMicroseconds` of each second.
+    /// A call that its caller cancels after this time, or at its deadline, does not count as such a frame.
     public var patienceMilliseconds: UInt64 = 10
+    /// What such a call takes of its connection's budget, which is one second each second.
     public var abandonedCallMicroseconds: UInt64 = 20
     /// Calls of one channel that wait for a connection or for a free stream.
     public var queuedCallCountMax = 16_384
+    /// The time for one attempt to connect.
     public var connectTimeoutMilliseconds: UInt64 = 5_000
-    /// Between attempts to connect: doubled from the first to the last, and drawn from ±20 % around that.
+    /// The first pause between attempts to connect. It doubles each time, ±20 %.
     public var reconnectBackoffMillisecondsMin: UInt64 = 50
+    /// The longest such pause.
     public var reconnectBackoffMillisecondsMax: UInt64 = 2_000
 
     public init() {}
@@ -165,23 +183,28 @@ public struct NodeLimits: Sendable {
     public var imageIdleMilliseconds: UInt64 = 30_000
     /// Pieces of one image that are read, or wait for their turn, at the same time.
     public var imageReaderCountMax = 64
-    /// Entries, and bytes of their data, that stay in the log for those who fetch an image, after its index.
+    /// Entries after an image that stay in memory for nodes that fetch it.
     public var imageHeldEntryCountMax: UInt64 = 500_000
+    /// The data of these entries.
     public var imageHeldByteCountMax: UInt64 = 256 << 20
-    /// A call for a piece of an image; and the pause after one that failed, or after an image that could not be made.
+    /// The time for a call that fetches a piece of an image.
     public var imagePieceTimeoutMilliseconds: UInt64 = 10_000
+    /// The pause after such a call has failed, or after an image could not be made.
     public var imageRetryMilliseconds: UInt64 = 500
     /// Commands of this node that are proposed and not yet applied.
     public var pendingProposalCountMax = 65_536
+    /// The size of these commands together.
     public var pendingProposalByteCountMax = 128 << 20
     /// One command of Raftoral's own API, and any command below `Version.rulesLevel`: older nodes take no message above
     /// `wire.messageByteCountMax`. See also `Limits.largeMessageByteCountMax`.
     public var commandByteCountMax = 3 << 20
     /// The history that a reset reads from disk goes into the log in pieces of this size.
     public var resetPieceByteCount = 1 << 20
+    /// Linearizable reads that wait on this node, for each group.
     public var pendingReadCountMax = 65_536
     /// From the proposal to its application; after this the caller learns that the outcome is unknown.
     public var proposalTimeoutMilliseconds: UInt64 = 10_000
+    /// Voters of a group. Further members stay learners.
     public var voterCountMax = 5
     /// Silence after which the leader hands the runs of a node to others.
     public var ownerFailureMilliseconds: UInt64 = 2_000
@@ -192,20 +215,20 @@ public struct NodeLimits: Sendable {
     public var repeatedOwnerFailureFactor: UInt64 = 15
     /// … up to this.
     public var repeatedOwnerFailureMillisecondsMax: UInt64 = 60_000
-    /// Entries that one group applies in one turn of the loop, in bytes and in number: a turn ends with the piece
-    /// (`committedByteCountPerReadyMax`) that reaches one of them. A long backlog, as after a restart, leaves the loop
-    /// to heartbeats and answers in between.
+    /// Bytes of entries that one group applies in one turn. The turn ends with the piece
+    /// (`committedByteCountPerReadyMax`) that reaches this, so a long backlog leaves time for heartbeats and answers.
     public var appliedByteCountPerTurnMax: UInt64 = 1 << 20
+    /// The same as a number of entries.
     public var appliedEntryCountPerTurnMax: UInt64 = 2_048
-    /// The state store is brought up to date after this many applied entries, or after this many bytes of them.
+    /// Applied entries after which the state store is updated.
     public var storeEntryCount: UInt64 = 20_000
+    /// The same in bytes of entries.
     public var storeByteCount: UInt64 = 16 << 20
-    /// As `storeEntryCount`, if it is less, for entries that a start found in the log: who is killed again and again
-    /// while it applies them advances all the same.
+    /// As `storeEntryCount`, for entries found at a start. So a node that is killed repeatedly still advances.
     public var replayedStoreEntryCount: UInt64 = 2_000
-    /// Applied entries that the state store has not been handed, and bytes of them, beyond which commands and entries of
-    /// the leader have to wait for it.
+    /// Applied entries that the state store lacks. Beyond this, commands and the leader's entries wait for the store.
     public var unstoredEntryCountMax: UInt64 = 200_000
+    /// The same in bytes of entries.
     public var unstoredByteCountMax: UInt64 = 256 << 20
     /// Entries that stay in the log behind the state store, for followers that are a little behind.
     public var keptEntryCount: UInt64 = 10_000
@@ -213,6 +236,7 @@ public struct NodeLimits: Sendable {
     public var keptByteCount: UInt64 = 64 << 20
     /// A proposal that nothing was heard of for this long is proposed again.
     public var proposalRetryMilliseconds: UInt64 = 3_000
+    /// A read that the leader has not confirmed for this long is sent again.
     public var readRetryMilliseconds: UInt64 = 500
     /// A node is not ready once it has been unable to catch up with a leader, or to end a write, for this long.
     public var stalledMilliseconds: UInt64 = 5_000
@@ -230,12 +254,13 @@ public struct NodeLimits: Sendable {
     public var stickyQueueMilliseconds: UInt64 = 10_000
     /// A task leaves such a queue after this time, unless the worker has asked for another one.
     public var stickyTaskMilliseconds: UInt64 = 5_000
-    /// Arguments of the queries that wait for workers, and the number of those to one run.
+    /// Arguments of all queries that wait for workers.
     public var pendingQueryByteCountMax = 64 << 20
+    /// Queries to one run that wait for a worker.
     public var pendingQueryCountPerRunMax = 1_024
     /// Workers whose last heartbeat the leader keeps, for lists of workers.
     public var listedWorkerCountMax = 5_000
-    /// Of one such heartbeat.
+    /// One heartbeat of a worker.
     public var workerHeartbeatByteCountMax = 8 << 10
     /// A worker is listed for this long after its last heartbeat.
     public var listedWorkerMilliseconds: UInt64 = 300_000
@@ -245,14 +270,15 @@ public struct NodeLimits: Sendable {
     public var peerStreamCountMax = 1024
     /// Snapshots travel between nodes in parts of this size.
     public var snapshotPartByteCount = 1 << 20
-    /// A learner whose log ends at most this many entries before the leader's, and this many bytes of their data, may
-    /// become a voter.
+    /// A learner may become a voter when it lacks at most this many entries of the leader.
     public var caughtUpEntryCount: UInt64 = 1_000
+    /// The same in bytes of entries. Both must hold.
     public var caughtUpByteCount: UInt64 = 16 << 20
     /// A member that catches up and acknowledges nothing for this long gets the same entries again.
     public var catchUpRetryMilliseconds: UInt64 = 1_000
     /// A silent reset of the leader's connection leads to an election after at most this time.
     public var suspicionMilliseconds: UInt64 = 100
+    /// The time between two comparisons of the actual membership and ownership with the desired ones.
     public var reconcileMilliseconds: UInt64 = 200
     /// How often a node whose disk is full looks for space.
     public var fullDiskRetryMilliseconds: UInt64 = 500
@@ -265,7 +291,7 @@ public struct NodeLimits: Sendable {
     /// A voter that has been silent for this long may give its place to a learner, when there are as many voters as
     /// there may be.
     public var silentVoterMilliseconds: UInt64 = 60_000
-    /// A member that has never come is dropped from the directory after this time: its joiner never heard its id.
+    /// A member that got an id and never ran is dropped from the membership after this time.
     public var unseenMemberMilliseconds: UInt64 = 600_000
     /// For how long a start waits for members to answer its handshake. Those that refuse connections are not waited for.
     public var handshakeTimeoutMilliseconds: UInt64 = 1_500
@@ -273,8 +299,9 @@ public struct NodeLimits: Sendable {
     public var instanceProbeMilliseconds: UInt64 = 1_000
     /// Handshakes of one node that wait for such an answer.
     public var waitingHandshakeCountMax = 16
-    /// Between the reports of a leader on what the members have acknowledged, and between writes of them to disk.
+    /// The time between a leader's reports of what the members have acknowledged.
     public var instanceReportMilliseconds: UInt64 = 500
+    /// The time between writes of these reports to disk.
     public var instanceSaveMilliseconds: UInt64 = 2_000
     /// Ownership changes of one node that are under way at the same time.
     public var claimBatchCountMax = 1024
@@ -282,6 +309,7 @@ public struct NodeLimits: Sendable {
     public var timerBatchCountMax = 1024
     /// How much faster or slower than true time the cluster's time may pass while it approaches the time of day.
     public var clockSlewPartsPerMillionMax: UInt64 = 10_000
+    /// How long a shutdown waits for open calls.
     public var shutdownGraceMilliseconds: UInt64 = 5_000
     /// From the end of the last call until connections that do not close are cut, within the grace.
     public var farewellMilliseconds: UInt64 = 500
@@ -297,8 +325,9 @@ public struct ClientLimits: Sendable {
     public var openCallCountMax = 65_536
     /// Addresses that are kept, of the names and of the leaders that were heard of.
     public var peerCountMax = 256
-    /// A peer that did not answer is left alone for so long, doubled with each further failure, ±50 %.
+    /// How long a client avoids a peer that did not answer. The time doubles with each further failure, ±50 %.
     public var peerRestMillisecondsMin: UInt64 = 100
+    /// The longest such time.
     public var peerRestMillisecondsMax: UInt64 = 10_000
     /// Peers that are slower than the nearest by less than this, or by less than half, are as good as it.
     public var equalLatencyMilliseconds: UInt64 = 2
@@ -313,17 +342,24 @@ public struct ClientLimits: Sendable {
     public var retryMilliseconds: UInt64 = 15_000
     /// The pause once all peers have failed: doubled each time, ±50 %.
     public var retryPauseMillisecondsMin: UInt64 = 50
+    /// The longest such pause.
     public var retryPauseMillisecondsMax: UInt64 = 2_000
 
     public init() {}
 }
 
 public struct WorkflowLimits: Sendable {
+    /// A workflow id, type or request id of Raftoral's own API.
     public var identifierByteCountMax = 512
+    /// An input, result or recorded value of a Swift workflow.
     public var payloadByteCountMax = 2 << 20
+    /// Checkpoints of one run of a Swift workflow.
     public var checkpointCountPerRunMax = 50_000
+    /// Running workflows of a group. Further starts are refused.
     public var runningCountMax = 1_000_000
+    /// The key of a variable.
     public var variableKeyByteCountMax = 1024
+    /// The value of a variable.
     public var variableValueByteCountMax = 1 << 20
     /// The ids of so many requests about variables are remembered, whatever their age.
     public var rememberedRequestCountMax = 100_000
@@ -332,16 +368,17 @@ public struct WorkflowLimits: Sendable {
     public var rememberedRequestMilliseconds = 60_000
     /// Memory for the ids of requests about variables. When it is used up, new requests that carry an id are refused.
     public var rememberedRequestByteCountMax = 256 << 20
-    /// Out-of-order proposals of one life of one node that are remembered. A node takes no command that would be so far
-    /// ahead of its oldest one that waits.
+    /// How far a node's newest proposal may be ahead of its oldest pending one. So many ids are remembered.
     public var originWindowCountMax = 131_072
     /// One run with its input, records and result.
     public var historyByteCountPerRunMax = 64 << 20
     /// The text that says why a step or a run failed, or why a run stalls.
     public var failureByteCountMax = 16 << 10
-    /// Ended runs that are remembered; the run that ended first is forgotten first.
+    /// Ended runs that stay in memory. The run that ended first is evicted first.
     public var endedCountMax = 200_000
+    /// The memory of these runs.
     public var endedByteCountMax = 256 << 20
+    /// Variables of a group.
     public var variableCountMax = 1_000_000
     /// Runs and variables together, beyond which starts, checkpoints and puts are refused.
     public var stateByteCountMax = 768 << 20
@@ -361,7 +398,9 @@ public struct WorkflowLimits: Sendable {
 }
 
 public struct ReactorLimits: Sendable {
+    /// The buffer into which a loop reads from connections.
     public var readBufferByteCount = 64 << 10
+    /// Connections that the system queues until a listener accepts them.
     public var listenBacklogCount: Int32 = 1024
     /// Bytes read from one connection per turn before the others get theirs.
     public var readByteCountPerTurnMax = 1 << 20
@@ -398,7 +437,9 @@ public struct ReactorLimits: Sendable {
 
 /// The HTTP/1.1 listener for operators. What exceeds its limits is closed or refused; the node continues.
 public struct AdminLimits: Sendable {
+    /// Connections to the listener for operators.
     public var connectionCountMax: UInt32 = 64
+    /// Such connections from one address.
     public var connectionCountPerAddressMax: UInt32 = 32
     /// Silence after which a connection is closed; also the time that a request and its answer may take.
     public var connectionTimeoutSeconds: UInt32 = 10
@@ -432,9 +473,11 @@ public struct TelemetryLimits: Sendable {
 
 /// Of trace contexts, by the standard. Not to be set: what a run came with has to be read alike on every node.
 public enum TraceLimits {
+    /// The length of a `traceparent`.
     public static let traceparentByteCount = 55
     /// What is kept of a `tracestate`.
     public static let tracestateByteCountMax = 512
+    /// Members of a `tracestate` that are kept.
     public static let tracestateMemberCountMax = 32
     /// Members with more than this are the first to go when there is no room for all.
     public static let shortMemberByteCountMax = 128

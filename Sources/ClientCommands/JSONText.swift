@@ -31,7 +31,7 @@ struct JSONText: Sendable {
 
         let bytes: [UInt8]
         private var offset = 0
-        /// As the workflow's own decoder has it.
+        /// Levels of a JSON value on the command line, as in the decoder of workflows.
         private static let depthMax = 512
 
         init(bytes: [UInt8]) { self.bytes = bytes }

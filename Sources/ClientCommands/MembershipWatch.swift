@@ -20,6 +20,7 @@ struct MembershipWatch {
     let client: ClusterClient
     let members: [ClusterMember]
 
+    /// The time between two requests of a command that waits for a change of the membership.
     private static let pause = Nanoseconds.milliseconds(250)
 
     init(_ client: ClusterClient, _ asked: ClusterStatusResponse) {

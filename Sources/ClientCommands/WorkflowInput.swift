@@ -33,7 +33,7 @@ enum WorkflowInput {
         }
     }
 
-    /// More than any node takes.
+    /// An input file that a command reads. No node accepts as much.
     private static let byteCountMax = 2 * Limits().workflow.payloadByteCountMax
 
     /// Waits for whoever writes there, for as long as it takes.

@@ -12,7 +12,9 @@ public final class Discovery {
 
     /// How long one peer may take for one answer.
     package static let attemptTimeout = Nanoseconds.milliseconds(1_500)
+    /// The first pause between attempts to discover a peer.
     package static let firstBackoff = Nanoseconds.milliseconds(100)
+    /// The longest pause between attempts to discover a peer.
     package static let backoffMax = Nanoseconds.seconds(2)
 
     public init(environment: Environment, limits: Limits) {

@@ -3,13 +3,13 @@ import RaftoralTemporalMessages
 /// The bounds of what clients and workers of Temporal's API send. Each check returns what is wrong, or nil. Where programs
 /// know Temporal's words for it, the text has them.
 public enum Validation {
-    /// Of an input, a result, a failure or a memo.
+    /// An input, a result, a failure or a memo of Temporal's API.
     public static let payloadByteCountMax = 2 << 20
-    /// Of an id, a type, or the name of a queue, a signal or a marker.
+    /// An id, a type, or the name of a queue, a signal or a marker.
     static let nameByteCountMax = 1_000
-    /// Of all payloads in one answer. The rest of gRPC's 4 MiB is for its other fields.
+    /// All payloads in one answer. The rest of gRPC's 4 MiB is for its other fields.
     public static let answerByteCountMax = (4 << 20) - (64 << 10)
-    /// Of all payloads in one event, so that a page or a task with only that event can be sent.
+    /// All payloads in one event, so that a page or a task with only that event can be sent.
     static let eventByteCountMax = answerByteCountMax - (64 << 10)
 
     public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {

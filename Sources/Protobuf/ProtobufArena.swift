@@ -13,6 +13,7 @@ struct ProtobufArena {
     private static let headerByteCount = MemoryLayout<Int>.size
     /// Enough for the structs, which hold nothing wider than a pointer.
     private static let alignment = MemoryLayout<Int>.alignment
+    /// The first block of memory for encoding and decoding messages.
     private static let blockByteCountMin = 16 << 10
 
     private var block: UnsafeMutableRawBufferPointer

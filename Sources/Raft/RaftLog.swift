@@ -20,6 +20,7 @@ package struct RaftLog: ~Copyable {
     /// it is, to each follower, to the storage, and to be applied. Empty when it was too large to be kept.
     private var newest: [Entry] = []
     private var newestByteCount: UInt64 = 0
+    /// The newest append, up to which the log keeps its entries in their array.
     private static let newestByteCountMax: UInt64 = 256 << 10
 
     init(storage: any RaftStorage, applyingByteCountMax: UInt64) {

@@ -21,7 +21,7 @@ public final class Security {
     private var isLooking = false
     private var mustLookAgain = false
 
-    /// How often the files are looked at for changes.
+    /// How often a node looks for changes of its certificates, tokens and access rules.
     public static let reloadInterval = Nanoseconds.seconds(5)
 
     /// Reads the files, from a disk of their own when the node's is not the system's; `environment` become those with TLS and the node's credentials.

@@ -60,6 +60,7 @@ final class OpenFile: DiskFile {
         }
     }
 
+    /// How long a read of a pipe waits for its writer.
     private static let pipePatienceMilliseconds: Int32 = 10_000
 
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(DiskError) {

@@ -25,7 +25,7 @@ final class LeaderChannels {
         random = SeededRandom(seed: environment.randomSeed ^ 0x1EAD_E125)
     }
 
-    /// As many calls as any server takes on one connection.
+    /// Forwarded calls on one connection to the leader. Every server accepts so many.
     private static let callCountMax = 100
 
     func call(

@@ -88,6 +88,7 @@ public final class DurableLog {
 
     /// Room for the batches that say that the log was closed and that the segment is sealed.
     static let closingByteCount = UInt64(2 * LogFormat.emptyBatchByteCount)
+    /// The largest write buffer that the log keeps for the next batch.
     private static let keptByteCountMax = 256 << 10
 
     init(

@@ -8,6 +8,7 @@ public final class InstanceFile {
     private static let name = "instances"
     private static let temporaryName = "instances.new"
     private static let magic: [UInt8] = Array("RAFTOIN1".utf8)
+    /// The file `instances`.
     private static let byteCountMax: UInt64 = 1 << 20
 
     private let directory: String

@@ -5,7 +5,9 @@ enum JoinTokenFile {
     static let name = "join-token"
     static let temporaryName = "join-token.new"
     static let magic: [UInt8] = Array("RAFTOJT1".utf8)
+    /// The token by which a node repeats its request to join.
     static let tokenByteCountMax = 64
+    /// The file `join-token`.
     static let byteCountMax = UInt64(magic.count + 1 + tokenByteCountMax + 4)
 
     static func encoded(_ token: String) -> [UInt8] {

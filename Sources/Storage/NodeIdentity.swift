@@ -35,7 +35,7 @@ enum IdentityFile {
     static let magic: [UInt8] = Array("RAFTOIDN".utf8)
     /// 2 adds the generation, and is written where there is one: without it, earlier programs can read the file.
     static let version: UInt32 = 2
-    /// Far above any identity: what is larger is none, and is not read.
+    /// The file `identity`. A larger one is not read.
     static let byteCountMax: UInt64 = 1 << 20
     private static let headerByteCount = 16
 

@@ -12,6 +12,7 @@ package struct SnapshotFile: Equatable {
     static let suffix = ".snapshot"
     /// Magic, version, byte count of the metadata, byte count and checksum of the data.
     private static let fixedByteCount = 28
+    /// The metadata of a snapshot file.
     private static let metadataByteCountMax = 1 << 20
 
     init(group: GroupID, index: LogIndex) {

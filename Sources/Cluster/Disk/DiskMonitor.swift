@@ -118,6 +118,7 @@ final class DiskMonitor {
         }
     }
 
+    /// Characters that a node keeps of another node's description of its disk.
     private static let problemLengthMax = 1024
 
     /// Whether the peer's disk is healthy, as far as is known.

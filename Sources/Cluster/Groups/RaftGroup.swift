@@ -16,7 +16,7 @@ final class RaftGroup {
     var proposals = PendingProposals()
     var reads = PendingReads()
 
-    /// Far above what any node sends.
+    /// The context of a Raft message. No node sends nearly as much.
     private static let contextByteCountMax = 256
 
     /// The newest time in the log, as far as this node has it; 0 when there is none.

@@ -13,6 +13,7 @@ struct ClusterService {
     let disk: DiskMonitor
     let reconciler: MembershipReconciler
 
+    /// The address and the request id of a joining node.
     private static let textByteCountMax = 512
 
     func register(on router: Router) {
@@ -77,6 +78,7 @@ struct ClusterService {
         }
     }
 
+    /// The pause before a node tries again to have a member removed.
     private static let retryPause = Nanoseconds.milliseconds(100)
 
     private func retry(_ call: any ServiceCall, _ request: RemoveRequest, until deadline: Nanoseconds, _ reason: String)

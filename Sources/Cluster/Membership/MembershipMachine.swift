@@ -19,6 +19,7 @@ enum MembershipResult: Equatable, Sendable {
 /// is never used twice, not even after its node was removed.
 final class MembershipMachine: StateMachine {
     static let highestAssignableID = NodeID(1 << 48)
+    /// How far the highest id that a joining node knows may be above the highest assigned one, and still count.
     static let heardIDDistanceMax: UInt64 = 1024
 
     private(set) var state: MembershipState {

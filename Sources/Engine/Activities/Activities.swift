@@ -3,7 +3,10 @@ import RaftoralTemporalMessages
 // Activities: attempts by workers, four timeouts, retries, heartbeats and cancellation. Attempts that are followed by others
 // leave nothing in the history; the event of the start is written with that of the end.
 extension Execution {
+    /// Open activities of one run.
     static let openActivityCountMax = 2_000
+    /// The last failure and heartbeat details of an activity together, up to which its timeout has that failure as its
+    /// cause.
     private static let nestedByteCountMax = 1 << 20
 
     // MARK: - Scheduling

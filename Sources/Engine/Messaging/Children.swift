@@ -2,6 +2,7 @@ import RaftoralTemporalMessages
 
 // Children: runs that a workflow starts and whose ends it hears of.
 extension Execution {
+    /// Open children of one run.
     static let openChildCountMax = 2_000
     static let namespace = "default"
 

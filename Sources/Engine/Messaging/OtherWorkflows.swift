@@ -2,7 +2,7 @@ import RaftoralTemporalMessages
 
 // Signals and requests to cancel that a workflow sends to others.
 extension Execution {
-    /// Of messages to other runs that have not been delivered yet.
+    /// Undelivered messages of one run to others.
     static let outgoingCountMax = 2_000
 
     func problem(in signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, openCount: Int)

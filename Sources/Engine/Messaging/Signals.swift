@@ -3,9 +3,9 @@ import RaftoralTemporalMessages
 
 // What comes from outside: signals, and the two ways to end a run.
 extension Execution {
-    /// Of the signals with request ids that one run gets.
+    /// Signals with request ids that one run receives.
     static let signalCountMax = 10_000
-    /// Of the request ids that a run knows, with those from the runs before it.
+    /// Request ids of signals that a run knows, including those from the runs before it.
     static let signalIDByteCountMax = 12 << 20
     /// An ended run and its successor keep the request ids of recent signals, and at least so many: one of them may have ended the
     /// run before its sender got the answer.

@@ -20,7 +20,8 @@ public struct StoredResetPiece: Equatable, Sendable {
 
 /// Histories that have come ahead of their resets, because they are too large for one log entry.
 public struct ResetPieces: Equatable {
-    /// Of all resets together. The largest history fits twice, so a reset can be repeated while its first pieces are still here.
+    /// Histories that all resets in progress have read from disk. The largest history fits twice, so a reset can be
+    /// repeated while its first pieces are still here.
     public static let byteCountMax = 128 << 20
     /// The pieces of a reset are dropped when no further one has come for this long: their proposer has given up, or is lost.
     static let idleTimeoutMilliseconds: Int64 = 30_000

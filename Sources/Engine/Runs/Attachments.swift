@@ -2,6 +2,7 @@ import RaftoralTemporalMessages
 
 // `on_conflict_options`: a start that finds its workflow running leaves its request id or its links in that run.
 extension Execution {
+    /// Request ids that `on_conflict_options` attach to one run.
     static let attachedRequestCountMax = 2_000
 
     /// A repetition of such a start finds this run, also after its end.

@@ -3,11 +3,11 @@ import RaftoralBase
 // The memory of a group: when ended runs leave it, and what a full cluster refuses.
 // docs/operating/operations.md has the same for operators.
 extension ExecutionMachine {
-    /// Of the ended runs that one entry evicts, or passes over.
+    /// Ended runs that one entry evicts or passes over.
     private static let evictionCountMax = 256
     /// What a run may still take for signals, updates and steps while the cluster is full. They may be what ends it.
     static let overdraftByteCountMax = 64 << 10
-    /// The least that one of them counts for.
+    /// The least that a signal, update or step counts for while the cluster is full.
     private static let overdraftByteCountMin = 512
 
     /// What counts for `stateByteCountMax` besides the runs.

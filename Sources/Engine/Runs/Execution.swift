@@ -228,10 +228,13 @@ public final class Execution {
         close(status, attributes, links: links, change)
     }
 
+    /// Events in the history of a Temporal workflow. Beyond this, it is terminated.
     static let eventCountMax: Int64 = 51_200
+    /// The history of a Temporal workflow. Beyond this, it is terminated.
     static let historyByteCountMax = 50 << 20
-    /// Beyond these the workflow task that is out is taken back.
+    /// Events that arrive during a workflow task. Beyond this, the task fails and is repeated.
     static let bufferedEventCountMax = 100
+    /// Payloads of the events that arrive during a workflow task. Beyond this, the task fails and is repeated.
     static let bufferedByteCountMax = 2 << 20
 
     func endIfTooLong(_ change: inout Change) {

@@ -2,8 +2,9 @@ import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 extension Temporal.Failure {
-    /// Of the failure that an activity keeps between two attempts.
+    /// The failure that an activity keeps between two attempts.
     static let keptByteCountMax = 4 << 10
+    /// Levels of causes in the failure that an activity keeps between two attempts.
     private static let keptDepthMax = 20
 
     /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.

@@ -39,7 +39,7 @@ public struct PendingList<Element: Pending>: Sequence {
         }
     }
 
-    /// Up to here a scan is faster than an index.
+    /// Open items of a run up to which a scan is faster than an index.
     private static var scannedCountMax: Int { 16 }
 
     init(_ elements: [Element] = []) { for element in elements { append(element) } }

@@ -5,8 +5,11 @@ public typealias SearchAttributeTypes = [String: Temporal.IndexedValueType]
 
 extension Temporal.SearchAttributes {
     // Filters read the attributes of every run. These are the limits of Temporal's server.
+    /// Search attributes of one run.
     static let countMax = 100
+    /// The value of one search attribute.
     static let valueByteCountMax = 2 << 10
+    /// All search attributes of one run.
     static let byteCountMax = 40 << 10
 
     /// SDKs read a value by the type that stands beside it. Clients without types leave it to the server.

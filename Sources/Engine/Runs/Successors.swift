@@ -51,7 +51,7 @@ extension ExecutionMachine {
 }
 
 extension Execution {
-    /// Short runs that continue as new follow each other at this distance.
+    /// Milliseconds between the starts of short runs that continue as new.
     private static let startIntervalMin: Int64 = 1_000
 
     /// The id of a run that follows from this one.

@@ -1,7 +1,8 @@
 import RaftoralTemporalMessages
 
 extension Temporal.Duration {
-    /// 1,000 years, so that a time plus several is a valid timestamp, which ends with the year 9999.
+    /// A timeout, delay or timer. A time plus several of them is still a valid timestamp, which ends with the year
+    /// 9999.
     static let secondsMax: Int64 = 31_557_600_000
 
     /// Rounded up; at most `secondsMax`.

@@ -25,7 +25,7 @@ public struct MachineSettings: Equatable, Sendable {
     // MARK: - As bytes: version, key, and a code and a value for each limit
 
     private static let version: UInt8 = 1
-    /// Far above any sensible limit, so that sums of some of them do not overflow.
+    /// The highest value of a replicated limit, so that sums of limits do not overflow.
     private static let valueMax = 1 << 56
 
     public func encoded() -> [UInt8] {

@@ -2,9 +2,11 @@ import RaftoralTemporalMessages
 
 // Updates: changes that a worker checks, carries out and answers. One that the worker does not accept leaves nothing.
 extension Execution {
+    /// Updates of one run that are in progress.
     static let openUpdateCountMax = 10
+    /// Updates that one run receives in all.
     static let updateCountMax = 2_000
-    /// Of the tasks of one update: an attempt in a sticky queue, and the 3 after which a task counts as failing.
+    /// Failed workflow tasks after which their update fails: an attempt in a sticky queue, and 3 more.
     private static let failedTaskCountMax: Int32 = 4
 
     /// Keeps the update until a worker has said what it thinks of it. The same id is the same update.

@@ -8,6 +8,7 @@ struct FingerprintIndex {
     }
 
     private static let tableCountBits: UInt64 = 8
+    /// The smallest table of fingerprints of request ids.
     fileprivate static let slotCountMin = 16
 
     private var tables = [Table](repeating: Table(), count: 1 << Int(tableCountBits))

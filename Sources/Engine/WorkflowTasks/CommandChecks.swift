@@ -40,9 +40,10 @@ struct OpenIDs<Element: Pending> {
 
 // Whether the commands of a workflow task can be carried out. Nothing is changed before all are known to be right.
 extension Execution {
+    /// Open timers of one run.
     static let openTimerCountMax = 10_000
-    /// Of what a run keeps for its open activities, timers and messages. Commands and heartbeats beyond it are refused. Failures of
-    /// attempts may add 4 KiB for each activity.
+    /// What a run keeps for its open activities, timers and messages. Commands and heartbeats beyond it are refused.
+    /// Failures of attempts may add 4 KiB for each activity.
     static let openByteCountMax = 16 << 20
 
     /// The first command that cannot be carried out.

@@ -2,8 +2,9 @@ import RaftoralTemporalMessages
 
 // What workers and readers of histories get. Made by the node that answers, from its own state.
 extension Execution {
-    /// The pages of a history: as many bytes fit into a message that every client takes.
+    /// One page of a history. It fits into a message that every client accepts.
     public static let pageByteCountMax = 2 << 20
+    /// Events on a page of a history, unless the caller asks for another number.
     public static let pageEventCountMax = 4_096
 
     /// A page of the history from `first` on, with the events of the pending task that are not stored yet. `next` is nil after

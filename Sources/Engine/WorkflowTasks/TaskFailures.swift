@@ -2,7 +2,7 @@ import RaftoralTemporalMessages
 
 // Workflow tasks that fail or time out, and what keeps the next attempt from failing for the same reason.
 extension Execution {
-    /// After so many tasks in a row were taken back for the events that came meanwhile, the next one is protected.
+    /// Workflow tasks in a row that fail because of arriving events. The next task keeps signals out.
     static let spoiltTaskCountMax: Int32 = 3
 
     /// While it is out, no signal is accepted. Senders repeat their calls, and other workflows wait.

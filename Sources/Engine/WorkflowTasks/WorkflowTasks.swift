@@ -3,7 +3,9 @@ import RaftoralTemporalMessages
 
 // A workflow task says "the history has grown, decide what is next". A run has one at most.
 extension Execution {
+    /// Milliseconds for a workflow task, unless the start asks for another timeout.
     static let workflowTaskTimeoutDefault: Int64 = 10_000
+    /// Milliseconds for a workflow task. A longer timeout is shortened.
     static let workflowTaskTimeoutMax: Int64 = 120_000
 
     public var workflowTaskTimeout: Int64 {
@@ -138,7 +140,9 @@ extension Execution {
         return token(of: task)
     }
 
+    /// Events of a history from which workers get the suggestion to continue as new.
     private static var suggestedEventCountMax: Int64 { 4_096 }
+    /// The size of a history from which workers get the suggestion to continue as new.
     private static var suggestedByteCountMax: Int { 4 << 20 }
 
     /// The worker was gone before the task came to it. Another one gets it, with what has happened meanwhile.
@@ -259,6 +263,7 @@ extension Execution {
                 resettable: true, buildID: build))
     }
 
+    /// Reset points that a run keeps. The oldest is dropped first.
     private static var resetPointCountMax: Int { 20 }
 
     /// Whoever starts the run works on it at once.

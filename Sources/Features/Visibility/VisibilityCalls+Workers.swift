@@ -5,7 +5,7 @@ import RaftoralTransport
 
 // What workers report about themselves, and what `temporal worker list` shows of it.
 extension VisibilityCalls {
-    /// With the largest heartbeats, a page stays below the 4 MiB that clients accept.
+    /// Workers on one page of a list. With the largest heartbeats, a page stays below the 4 MiB that clients accept.
     private static let workerCountPerPageMax = 200
 
     private var now: Nanoseconds { workflows.node.clock.now }

@@ -7,11 +7,11 @@ import RaftoralWorkflows
 struct VisibilityCalls {
     let workflows: Workflows
 
-    /// Runs on one page of a list.
+    /// Runs on one page of a list of Temporal's API.
     private static let pageSizeMax = 1_000
     /// A page ends with the run that exceeds this.
     private static let pageByteCount = 1 << 20
-    /// Runs that a list visits for one page. A caller that finds few continues from there.
+    /// Runs that a node checks for one page of a list. The next page continues from there.
     private static let visitCountMax = 20_000
 
     func register(on router: Router) {

@@ -33,10 +33,10 @@ struct VisibilityFilter {
     private var root = Condition.all
     private(set) var isGroupedByStatus = false
 
-    /// Deeper filters are refused: each level takes some of the stack.
+    /// Levels of the filter of a list. Each level takes some of the stack.
     private static let depthMax = 50
 
-    /// Terms in a row make a tree as deep as they are many.
+    /// The filter of a list. Terms in a row make a tree as deep as they are many.
     private static let byteCountMax = 16 << 10
 
     init(_ text: String) throws(Malformed) {

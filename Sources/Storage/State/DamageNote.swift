@@ -6,6 +6,7 @@ import RaftoralBase
 /// somebody who knows that the file is whole removes the note.
 struct DamageNote {
     static let suffix = ".damaged"
+    /// The note beside a damaged state store.
     private static let byteCountMax: UInt64 = 1024
 
     var offset: UInt64

@@ -35,6 +35,7 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
     public init(_ code: GRPCCode, _ message: String = "") { self.init(code: code, message: message) }
 
     public static let ok = GRPCStatus(code: .ok)
+    /// The message of a status on the wire. A longer one is cut.
     public static let messageByteCountMax = 2048
 
     public var isOK: Bool { code == .ok }

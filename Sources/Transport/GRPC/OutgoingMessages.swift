@@ -6,6 +6,7 @@ import DequeModule
 /// that follow are gathered in one buffer.
 struct OutgoingMessages {
     static let prefixByteCount = 5
+    /// Outgoing messages up to this size are gathered in one buffer.
     private static let gatheredByteCountMax = 4 << 10
 
     /// What goes out first, from `offset`; then the arrays of `rest`. At an offset below 0 the prefix of the message that

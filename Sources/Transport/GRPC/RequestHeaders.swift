@@ -19,6 +19,7 @@ struct RequestHeaders {
     /// As SETTINGS_MAX_HEADER_LIST_SIZE counts, RFC 9113 §6.5.2.
     private(set) var byteCount = 0
 
+    /// The part of an unknown path that a node keeps for its answer.
     private static let unknownPathByteCountMax = 200
 
     mutating func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, byteCountMax: Int) {

@@ -64,7 +64,8 @@ struct AbandonedCallCost {
     let frameCost: Nanoseconds
     let limits: WireLimits
 
-    /// Clients have more calls open only when these wait long. More would make every named deadline an excuse.
+    /// Open calls with short deadlines that a client is assumed to have at most. With more, any deadline would excuse a
+    /// flood of resets.
     private static let hurriedCallCountMax: UInt32 = 1024
 
     /// `timeout`: from the request's `grpc-timeout`; nil without one. `lifetime`: since the request came.

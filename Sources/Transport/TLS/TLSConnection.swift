@@ -152,7 +152,7 @@ final class TLSConnection: Connection, ConnectionHandler {
         }
     }
 
-    /// RFC 8446 §5.1.
+    /// The data of one TLS record (RFC 8446 §5.1).
     private static let recordByteCountMax = 16 << 10
 
     private func deliverLater() {

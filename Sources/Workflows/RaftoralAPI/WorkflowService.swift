@@ -9,8 +9,9 @@ import RaftoralRouter
 struct WorkflowService {
     let workflows: Workflows
 
+    /// Runs on a page of `ListWorkflows`, unless the caller asks for another number.
     private static let pageSizeDefault: UInt32 = 100
-    /// Runs on one page of `ListWorkflows`.
+    /// Runs on a page of `ListWorkflows`.
     private static let pageSizeMax: UInt32 = 1000
 
     var node: NodeContext { workflows.node }

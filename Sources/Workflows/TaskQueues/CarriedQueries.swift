@@ -21,9 +21,9 @@ struct CarriedQueries {
     private var sweepAt: Nanoseconds = 0
     private let limits: NodeLimits
 
-    /// For so long an announcement holds. Its caller may have gone, which no entry says.
+    /// How long an announced query waits for a workflow task. No entry says when its caller has gone.
     static let lifetime = Nanoseconds.seconds(10)
-    /// Of one run. Their results come in one request.
+    /// Queries that travel with one workflow task. Their results come in one request.
     static let countPerRunMax = 32
 
     init(limits: NodeLimits) { self.limits = limits }

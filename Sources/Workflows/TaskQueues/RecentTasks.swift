@@ -8,8 +8,9 @@ struct RecentTasks {
     private var tasks: [String: (token: TaskToken, time: Nanoseconds)] = [:]
     private var arrivals: Deque<(time: Nanoseconds, poll: String)> = []
 
-    /// Longer than it takes to notice that a connection is dead.
+    /// How long the leader remembers the task of a forwarded poll: longer than it takes to notice a dead connection.
     private static let keptNanoseconds = Nanoseconds.seconds(60)
+    /// Tasks that the leader remembers for polls that are forwarded again.
     private static let countMax = 100_000
 
     /// The id of the poll for which a task was handed out; empty when it cannot be passed on.

@@ -13,6 +13,7 @@ enum OfferedPoller {
 // How tasks come to workers: by the command that schedules them when a worker waits already, else by a command of their own. The
 // worker is named by the request id of its poll, and gets the task when the entry is applied.
 extension TaskDispatcher {
+    /// Commands of one workflow task whose tasks are offered to waiting workers in the same entry.
     private static let offerCountMax = 16
 
     /// Another one for each command. That of a poll which may be passed on to the next leader begins with the id by which it is known

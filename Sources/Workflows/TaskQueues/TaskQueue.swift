@@ -91,6 +91,7 @@ final class TaskQueue {
     var added = RecentRate()
     var dispatched = RecentRate()
 
+    /// Workers that the description of a task queue lists.
     private static let identityCountMax = 1_000
 
     init(_ key: TaskQueueKey) { self.key = key }
@@ -190,6 +191,7 @@ struct RecentRate {
     private var counts = (earlier: 0, current: 0)
     private var period: UInt64 = 0
 
+    /// The rates of a task queue cover one to two of these periods.
     private static let periodNanoseconds = Nanoseconds.seconds(15)
 
     mutating func count(now: Nanoseconds) {

@@ -8,7 +8,7 @@ public enum NodeRole: UInt32, Sendable, CaseIterable {
 
 /// What the disk of a node can do at present, as its peers learn with every message.
 public enum DiskCondition: UInt32, Sendable, CaseIterable {
-    case inOrder = 0
+    case healthy = 0
     /// Writes take seconds.
     case slow = 1
     /// There is no room for commands.

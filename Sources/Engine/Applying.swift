@@ -133,7 +133,7 @@ extension ExecutionMachine {
         case .completeWorkflowTask(let completion):
             let run = try task(completion.token.run)
             if !rules.recoversWhenFull, completion.request.commands.contains(where: \.startsChild) {
-                try requirePlace(change)
+                try requireCapacity(change)
             }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.completeWorkflowTask(completion, &change)

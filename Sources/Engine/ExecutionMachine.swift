@@ -143,7 +143,7 @@ public final class ExecutionMachine {
     /// Every node forgets the same runs first, also one that has read them from its store.
     func countAsClosed(_ run: Execution) {
         run.isCountedAsClosed = true
-        endedCounts[run.state.status.short, default: 0] += 1
+        endedCounts[run.state.status.workflowStatus, default: 0] += 1
         closedByteCount += run.byteCount
         run.function?.dropRecords()
         run.history.trim()
@@ -159,7 +159,7 @@ public final class ExecutionMachine {
         runsByID[run.state.runID] = nil
         if let key = run.requestKey { functionsByRequest[key] = nil }
         if run.function != nil { functionEffects.append(.forgotten(run.id)) }
-        endedCounts[run.state.status.short, default: 0] -= 1
+        endedCounts[run.state.status.workflowStatus, default: 0] -= 1
         closedByteCount -= run.byteCount
         byteCount -= run.byteCount
         newestForgotten = max(newestForgotten, run.id.index)
@@ -191,7 +191,7 @@ public final class ExecutionMachine {
         closedByteCount = over.reduce(0) { $0 + $1.byteCount }
         for run in over {
             run.isCountedAsClosed = true
-            endedCounts[run.state.status.short, default: 0] += 1
+            endedCounts[run.state.status.workflowStatus, default: 0] += 1
             run.function?.dropRecords()
         }
         for run in allRuns() { noteOwner(of: run) }
@@ -314,7 +314,7 @@ public final class ExecutionMachine {
 
 extension Temporal.WorkflowExecutionStatus {
     /// As functions have it.
-    public var short: WorkflowStatus {
+    public var workflowStatus: WorkflowStatus {
         switch self {
         case .completed, .continuedAsNew: .completed
         case .failed: .failed

@@ -278,7 +278,7 @@ final class RunExecution {
     }
 
     /// The run's tasks wait, or a timer that they wait for has started.
-    func cameToRest() {
+    func didBecomeIdle() {
         if !openWaits.isEmpty, openWaits.count == waits.count, openBodyCount == 0 { runtime.rested(self) }
         runtime.onRest?(self)
     }
@@ -298,12 +298,12 @@ final class RunExecution {
 
     func waitForRunBegan() {
         runWaitCount += 1
-        if runWaitCount == 1 { runtime.gavePlaceBack(self) }
+        if runWaitCount == 1 { runtime.releaseSlot(self) }
     }
 
     func waitForRunEnded() {
         runWaitCount -= 1
-        if runWaitCount == 0 { runtime.tookPlaceAgain(self) }
+        if runWaitCount == 0 { runtime.reacquireSlot(self) }
     }
 
     /// True when nothing happens until the cluster brings what the function waits for: the execution can be thrown away, replay brings it back.

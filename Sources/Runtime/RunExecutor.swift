@@ -134,7 +134,7 @@ final class RunScheduler: @unchecked Sendable {
                 case .cancel(let wait): executor.execution?.cancel(wait)
                 }
             } else if executor.execution?.deliverNext() != true {
-                executor.execution?.cameToRest()
+                executor.execution?.didBecomeIdle()
                 return
             }
         }

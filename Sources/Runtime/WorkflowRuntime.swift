@@ -91,7 +91,7 @@ public final class WorkflowRuntime {
             case .cancelRequested(let run):
                 executions[run]?.cancelRequested()
                 if parked.contains(run) { reconcile(run) }
-            case .waiting(let run): executions[run]?.cameToRest()
+            case .waiting(let run): executions[run]?.didBecomeIdle()
             }
         }
         startQueued()
@@ -224,14 +224,14 @@ public final class WorkflowRuntime {
         startQueued()
     }
 
-    func gavePlaceBack(_ execution: RunExecution) {
+    func releaseSlot(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
         waitingForRuns.insert(execution.id)
         startQueued()
     }
 
     /// At once, though others may have all the places: it has begun already.
-    func tookPlaceAgain(_ execution: RunExecution) {
+    func reacquireSlot(_ execution: RunExecution) {
         guard executions[execution.id] === execution else { return }
         waitingForRuns.remove(execution.id)
     }

@@ -73,11 +73,11 @@ final class NoCallHangsTests: XCTestCase {
         let waiting = Task { await status { () throws(WorkflowCallError) in try await run.result() } }
         _ = try await run.describe()
         await thread.end()
-        let (underWay, later) = try await returns("a call") {
-            let underWay = await waiting.value
-            return (underWay, await status { () throws(WorkflowCallError) in try await run.describe() })
+        let (inFlight, later) = try await returns("a call") {
+            let inFlight = await waiting.value
+            return (inFlight, await status { () throws(WorkflowCallError) in try await run.describe() })
         }
-        XCTAssertEqual(underWay, .unavailable)
+        XCTAssertEqual(inFlight, .unavailable)
         XCTAssertEqual(later, .unavailable)
         try await returns("shutdown") { await node.shutdown() }
     }

@@ -84,7 +84,7 @@ final class BlockedLoopTests: XCTestCase {
         machine.loop.resume()
         machine.pass { machine.value(of: "k") != nil }
         XCTAssertNotNil(machine.value(of: "k"))
-        XCTAssertEqual(node.cluster.disk.ownCondition(machine.loop.now), .inOrder)
+        XCTAssertEqual(node.cluster.disk.ownCondition(machine.loop.now), .healthy)
     }
 
     func test_aShutdownDoesNotWaitForADiskForEver() throws {

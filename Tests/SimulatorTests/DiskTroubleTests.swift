@@ -184,15 +184,15 @@ final class DiskTroubleTests: ClusterOfThree {
         func say(_ condition: DiskCondition, _ id: NodeID, to node: Node) {
             node.cluster.disk.record(condition.rawValue, "", of: id)
         }
-        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder)
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .healthy)
 
         say(.full, others[0].id, to: node)
-        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder, "two of three have room")
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .healthy, "two of three have room")
         XCTAssertNil(node.cluster.disk.fullDisk(of: led))
 
         say(.full, others[1].id, to: node)
         XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .fullMajority)
-        XCTAssertEqual(node.cluster.disk.ownCondition(world.now), .inOrder, "its own has room")
+        XCTAssertEqual(node.cluster.disk.ownCondition(world.now), .healthy, "its own has room")
         XCTAssertEqual(node.cluster.disk.fullDisk(of: led), others.map(\.id).min())
 
         // Who hears of it takes no commands for that leader.
@@ -204,7 +204,7 @@ final class DiskTroubleTests: ClusterOfThree {
         // What other leaders say of their majorities counts for nothing in one's own.
         say(.fullMajority, others[0].id, to: node)
         say(.fullMajority, others[1].id, to: node)
-        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .inOrder)
+        XCTAssertEqual(node.cluster.disk.advertisedCondition(world.now), .healthy)
         XCTAssertNil(node.cluster.disk.fullDisk(of: led))
     }
 }

@@ -13,7 +13,7 @@ final class DiskMonitor {
     private let writes: WriteQueue
     private let durableLog: DurableLog
     /// This node's condition as it was last logged.
-    private var reported = DiskCondition.inOrder
+    private var reported = DiskCondition.healthy
     /// When the last slow write ended.
     private var lastSlowWrite: Nanoseconds?
     private var lookedForSpaceAt: Nanoseconds = 0
@@ -52,7 +52,7 @@ final class DiskMonitor {
     func problem(_ now: Nanoseconds) -> String? {
         let name = "the disk of node \(node.id) with \(node.configuration.dataDirectory)"
         switch ownCondition(now) {
-        case .inOrder: return nil
+        case .healthy: return nil
         case .slow: return "\(name) is slow"
         case .full, .fullMajority:
             let isLog = writes.isWaitingForSpace || durableLog.isShortOfSpace
@@ -77,7 +77,7 @@ final class DiskMonitor {
         if let last = lastSlowWrite, now < last + .milliseconds(node.limits.node.slowDiskMemoryMilliseconds) {
             return .slow
         }
-        return .inOrder
+        return .healthy
     }
 
     private func isWriteStalled(_ now: Nanoseconds) -> Bool {
@@ -107,7 +107,7 @@ final class DiskMonitor {
     /// What a peer says of its disk. What this version does not know of is no reason to trust it with leading.
     func record(_ raw: UInt32, _ problem: String, of peer: NodeID) {
         let condition = DiskCondition(rawValue: raw) ?? .slow
-        if condition == .inOrder {
+        if condition == .healthy {
             guard peerConditions[peer] != nil else { return }
             peerConditions[peer] = nil
             peerProblems[peer] = nil
@@ -148,14 +148,14 @@ final class DiskMonitor {
     /// condition counts towards majorities: two leaders that hear of each other's would otherwise wait indefinitely.
     func advertisedCondition(_ now: Nanoseconds) -> DiskCondition {
         let own = ownCondition(now)
-        guard own == .inOrder, !peerConditions.isEmpty else { return own }
+        guard own == .healthy, !peerConditions.isEmpty else { return own }
         return groups.contains { $0.isLeader && neededFullVoter(of: $0) != nil } ? .fullMajority : own
     }
 
     /// Goes with `advertisedCondition`: a leader without a majority that has room names one of those that have none.
     func advertisedProblem(_ condition: DiskCondition, _ now: Nanoseconds) -> String {
         switch condition {
-        case .inOrder: ""
+        case .healthy: ""
         case .slow, .full: problem(now) ?? ""
         case .fullMajority:
             groups.lazy.filter(\.isLeader).compactMap { self.neededFullVoter(of: $0) }.first
@@ -196,7 +196,7 @@ final class DiskMonitor {
             lookedForSpaceAt = now
             durableLog.lookForSpace()
         }
-        guard condition != .inOrder else { return }
+        guard condition != .healthy else { return }
         for group in groups where group.isLeader {
             guard let successor = group.successor(where: { isHealthy($0) }) else { continue }
             group.core.transferLeadership(to: successor)
@@ -212,7 +212,7 @@ final class DiskMonitor {
                 .warning, "the disk is full: commands are refused until there is space again",
                 ["reason": "\(problem(node.clock.now) ?? "")"])
         case .slow: node.log(.warning, "the disk is slow: this node leads nothing that another one can lead")
-        case .inOrder: node.log(.notice, "the disk is in order again")
+        case .healthy: node.log(.notice, "the disk is in order again")
         }
     }
 }

@@ -59,7 +59,7 @@ final class RaftGroup {
     private var knownLeader: NodeID = .none
     private var knownTerm: Term = 0
     private var queuedVote = HardState()
-    private var confChangeUnderWay: (term: Term, index: LogIndex)?
+    private var confChangeInFlight: (term: Term, index: LogIndex)?
     private var spareReady = Ready()
     private var spareOutput = Output()
 
@@ -206,11 +206,11 @@ final class RaftGroup {
     /// One change at a time: the core would turn a second one into an empty entry.
     func proposeConfChange(_ changes: [ConfChangeSingle]) throws(RaftError) {
         try core.proposeConfChange(ConfChange(changes: changes))
-        confChangeUnderWay = (core.term, core.lastIndex)
+        confChangeInFlight = (core.term, core.lastIndex)
     }
 
-    var hasConfChangeUnderWay: Bool {
-        guard let (term, index) = confChangeUnderWay else { return false }
+    var hasConfChangeInFlight: Bool {
+        guard let (term, index) = confChangeInFlight else { return false }
         return core.term == term && appliedIndex < index
     }
 

@@ -47,7 +47,7 @@ final class MembershipReconciler {
     }
 
     private func reconcileConfiguration(of group: RaftGroup, now: Nanoseconds) {
-        guard !group.hasConfChangeUnderWay, !isSettled(group) else { return }
+        guard !group.hasConfChangeInFlight, !isSettled(group) else { return }
         let changes: [ConfChangeSingle]
         switch plan(for: group, now: now).next {
         case .none: return

@@ -29,7 +29,7 @@ final class Mailbox {
         peers.links.send(
             message, group: group, to: message.to, at: address, disk: condition,
             clockMilliseconds: time.advertisedMilliseconds(with: message, of: group),
-            diskProblem: condition == .inOrder ? "" : disk.advertisedProblem(condition, node.clock.now))
+            diskProblem: condition == .healthy ? "" : disk.advertisedProblem(condition, node.clock.now))
         return true
     }
 

@@ -35,7 +35,7 @@ package final class PeerLinks {
 
     /// `disk`: what the peer learns of this node's disk. `clockMilliseconds`: of the time; 0: nothing.
     package func send(
-        _ message: Message, group: GroupID, to peer: NodeID, at address: HostPort, disk: DiskCondition = .inOrder,
+        _ message: Message, group: GroupID, to peer: NodeID, at address: HostPort, disk: DiskCondition = .healthy,
         clockMilliseconds: Int64 = 0, diskProblem: String = ""
     ) {
         let link = link(to: peer, at: address)
@@ -149,7 +149,7 @@ final class PeerLink {
         // Raft repeats what matters; a queue without a bound would only make everything late.
         guard !stream.isEnded, stream.queuedByteCount < limits.peerQueueByteCountMax else { return onDropped() }
         let peerMessage = PeerMessage(group: group, message: message)
-        let isPlain = disk == .inOrder && clockMilliseconds == 0
+        let isPlain = disk == .healthy && clockMilliseconds == 0
         let bytes = isPlain ? RaftEnvelope.encoded(carrying: peerMessage, to: peer) : nil
         isCongested = !stream.send(
             bytes
@@ -234,7 +234,7 @@ final class PeerLink {
 
 extension RaftEnvelope {
     fileprivate init(
-        _ message: PeerMessage, to peer: NodeID, disk: DiskCondition = .inOrder, clockMilliseconds: Int64 = 0,
+        _ message: PeerMessage, to peer: NodeID, disk: DiskCondition = .healthy, clockMilliseconds: Int64 = 0,
         _ diskProblem: String = ""
     ) {
         self.init(

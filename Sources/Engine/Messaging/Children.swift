@@ -111,7 +111,7 @@ extension Execution {
     // MARK: - The end of a run
 
     /// The parent hears of the end of the last run of a chain, the children of that of their parent.
-    func tellRelatives(_ end: Temporal.HistoryEvent.Attributes) {
+    func notifyParentAndChildren(_ end: Temporal.HistoryEvent.Attributes) {
         for child in state.children where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
             send(
                 OutgoingMessage(

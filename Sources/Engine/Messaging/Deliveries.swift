@@ -39,7 +39,7 @@ extension ExecutionMachine {
         switch message.content {
         case .startChild(let child):
             let isWanted = sender.isRunning || child.parentClosePolicy == .abandon
-            return rules.recoversWhenFull && isWanted && !hasPlace(forChildOf: sender, change)
+            return rules.recoversWhenFull && isWanted && !hasCapacity(forChildOf: sender, change)
         case .signal(let signal):
             return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.isTaskProtected == true
         default: return false

@@ -22,7 +22,7 @@ extension ExecutionMachine {
                 "event \(finishID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
         }
-        try requirePlace(replacing: newest?.isRunning == true ? 1 : 0, change)
+        try requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
         try requireChildren(of: base, before: finishID)
         try requireRoom(for: chain, request)
         var restored = base.restored(before: finishID, reset, change)

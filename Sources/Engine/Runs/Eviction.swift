@@ -90,7 +90,7 @@ extension ExecutionMachine {
     }
 
     /// Runs in flight keep the last eighth of the memory to end in.
-    func requirePlace(replacing count: Int = 0, _ change: borrowing Change) throws(ExecutionRejection) {
+    func requireCapacity(replacing count: Int = 0, _ change: borrowing Change) throws(ExecutionRejection) {
         guard runningCount - count < change.limits.runningCountMax else {
             throw .exhausted("\(runningCount) workflows are running; at most \(change.limits.runningCountMax) may be")
         }
@@ -122,7 +122,7 @@ extension ExecutionMachine {
     }
 
     /// A full cluster starts one child of each parent at a time: a parent cannot end without its children.
-    func hasPlace(forChildOf parent: Execution, _ change: borrowing Change) -> Bool {
+    func hasCapacity(forChildOf parent: Execution, _ change: borrowing Change) -> Bool {
         let (limits, used) = (change.limits, usedByteCount(change))
         if used < limits.stateByteCountMax, runningCount < limits.runningCountMax { return true }
         guard used < 2 * limits.stateByteCountMax, runningCount < 2 * limits.runningCountMax else { return false }

@@ -186,7 +186,7 @@ public final class Execution {
         links: [[UInt8]] = [], _ change: borrowing Change
     ) {
         append(attributes, change, links: links)
-        tellRelatives(attributes)
+        notifyParentAndChildren(attributes)
         state.status = status
         state.closedMilliseconds = change.now
         state.closedIndex = change.index

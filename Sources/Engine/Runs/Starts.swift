@@ -38,20 +38,20 @@ extension ExecutionMachine {
                     task: request.requestEagerExecution && isFirstRun ? eager : nil)
             }
             if last.isRunning {
-                if let result = try meet(last, start, &change) { return result }
+                if let result = try applyConflictPolicy(last, start, &change) { return result }
             } else if !request.mayReuse(last.state.status) {
                 throw .alreadyEnded(
                     workflowID: request.workflowID, runID: last.state.runID, startRequestID: last.request.requestID,
                     firstRunID: last.state.firstRunID)
             }
         }
-        if let result = try meetForgotten(start) { return result }
+        if let result = try applyReusePolicy(start) { return result }
         if let other = formerRuns?.runningRun(workflowID: request.workflowID) {
             throw .alreadyStarted(workflowID: request.workflowID, runID: "\(other)", startRequestID: "")
         }
         guard runs[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
         // A child has waited for its place.
-        if start.parent == nil { try requirePlace(change) }
+        if start.parent == nil { try requireCapacity(change) }
         return try begin(start, &change)
     }
 
@@ -68,7 +68,7 @@ extension ExecutionMachine {
             start.request.workflowID, mayRepeat ? .rejectDuplicate : start.request.workflowIDReusePolicy)
     }
 
-    private func meetForgotten(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
+    private func applyReusePolicy(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
         let request = start.request
         guard needsFormerRun(start) else { return nil }
         guard let former = start.former, former.knownIndex >= newestForgotten else { throw .outdated }
@@ -93,11 +93,11 @@ extension ExecutionMachine {
     }
 
     /// The workflow id has a run that is not over. Nil: it has been ended for the new one.
-    private func meet(
+    private func applyConflictPolicy(
         _ run: Execution, _ start: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult? {
         if start.request.terminatesExisting {
-            try requirePlace(replacing: 1, change)
+            try requireCapacity(replacing: 1, change)
             let reason = Temporal.TerminateWorkflowExecutionRequest(
                 reason: "TerminateIfRunning WorkflowIdReusePolicy", identity: "history-service")
             update(run, &change) { $0.terminate(reason, &$1) }

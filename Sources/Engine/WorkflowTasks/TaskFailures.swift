@@ -66,7 +66,7 @@ extension Execution {
         _ task: PendingWorkflowTask, _ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8], identity: String,
         _ change: inout Change
     ) {
-        endInVain(task, &change) { ids in
+        failAndReschedule(task, &change) { ids in
             .workflowTaskFailedEventAttributes(
                 Temporal.WorkflowTaskFailedEventAttributes(
                     scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
@@ -78,7 +78,7 @@ extension Execution {
         guard let task = state.workflowTask else { return }
         // Workers report only their first failures.
         if countFailure(of: task, change) { _ = abortUpdates(of: task, &change) }
-        endInVain(task, &change) { ids in
+        failAndReschedule(task, &change) { ids in
             .workflowTaskTimedOutEventAttributes(
                 Temporal.WorkflowTaskTimedOutEventAttributes(
                     scheduledEventID: ids.scheduled, startedEventID: ids.started, timeoutType: .startToClose))
@@ -86,7 +86,7 @@ extension Execution {
     }
 
     /// Further attempts leave nothing in the history, so that their number has no bound.
-    private func endInVain(
+    private func failAndReschedule(
         _ task: PendingWorkflowTask, _ change: inout Change,
         _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
     ) {

@@ -34,7 +34,7 @@ extension WorkflowService {
     func terminate(_ call: any ServiceCall, _ request: TerminateWorkflowRequest) {
         find(request.workflowID, request.runID, call) { run in
             func respond(_ run: Execution) {
-                call.respond(TerminateWorkflowResponse(runID: run.id, status: run.state.status.short))
+                call.respond(TerminateWorkflowResponse(runID: run.id, status: run.state.status.workflowStatus))
             }
             guard run.isRunning else { return respond(run) }
             let reason = request.reason.replacing("\0", with: "\u{FFFD}")

@@ -96,7 +96,8 @@ struct WorkflowService {
         }
         let end = run.outline
         call.respond(
-            GetWorkflowResultResponse(status: run.state.status.short, result: end?.result, failure: end?.failure ?? ""))
+            GetWorkflowResultResponse(
+                status: run.state.status.workflowStatus, result: end?.result, failure: end?.failure ?? ""))
     }
 
     /// Answers once the run has reported something that the caller does not know, or has ended.
@@ -106,7 +107,8 @@ struct WorkflowService {
             guard !run.isRunning || report.map({ $0.index > request.afterLogIndex }) == true else { return false }
             call.respond(
                 GetWorkflowProgressResponse(
-                    runID: run.id, progress: report?.value, logIndex: report?.index ?? 0, status: run.state.status.short
+                    runID: run.id, progress: report?.value, logIndex: report?.index ?? 0,
+                    status: run.state.status.workflowStatus
                 ))
             return true
         }
@@ -179,7 +181,7 @@ extension WorkflowSummary {
         let (state, swift) = (run.state, run.state.function)
         self.init(
             workflowID: run.request.workflowID, runID: run.id, type: run.request.workflowType?.name ?? "",
-            version: swift?.version ?? 0, status: state.status.short, ownerNodeID: swift?.owner ?? .none,
+            version: swift?.version ?? 0, status: state.status.workflowStatus, ownerNodeID: swift?.owner ?? .none,
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds,
             checkpointCount: UInt32(

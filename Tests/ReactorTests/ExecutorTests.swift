@@ -151,14 +151,14 @@ final class ExecutorTests: LoopTestCase {
             await Task.yield()
             return loop.isOnLoop
         }
-        let answered = expectation(description: "the task ended on the loop")
+        let answered = DispatchSemaphore(value: 0)
         Task {
             let value = await task.value
             XCTAssertTrue(value)
             loop.stop()
-            answered.fulfill()
+            answered.signal()
         }
-        wait(for: [answered], timeout: 120)
+        XCTAssertEqual(answered.wait(timeout: .now() + 120), .success)
         while !ended.isSet { sched_yield() }
         XCTAssertFalse(loop.isOnLoop)
     }

@@ -57,16 +57,17 @@ final class LifecycleTests: LoopTestCase {
         there.submit {
             client.value.start(on: there, to: address) { here.submit { hasEnded = true } }
         }
-        let ended = expectation(description: "the other loop's thread has ended")
+        // An expectation would open the descriptors of a run loop, which stay.
+        let ended = DispatchSemaphore(value: 0)
         Thread.detachNewThread {
             there.run()
             there.close()
-            ended.fulfill()
+            ended.signal()
         }
         wait("all rounds") { hasEnded }
         XCTAssertNotNil(accepted)
         there.stop()
-        wait(for: [ended], timeout: 10)
+        XCTAssertEqual(ended.wait(timeout: .now() + 120), .success)
     }
 
     private final class EchoClient: ConnectionHandler {

@@ -54,7 +54,7 @@ extension ExecutionMachine {
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var context = context
         if admit(&context) != nil { return (.duplicate, []) }
-        if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(Int(adoption.count), context)) }
+        if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(adoption, context)) }
         var change = makeChange(context)
         resetPieces.dropAbandoned(at: change.now)
         if rules.recoversWhenFull { evictEndedRuns(&change) }

@@ -33,7 +33,9 @@ final class Conversion: GroupService {
                 return
             }
             group.node.log(.notice, "converting the workflows of release 0.1.0", ["left": "\(leftCount)"])
-            group.propose(.adoptFunctions(.init(count: Self.runCountPerEntryMax))) { [self] result in
+            let keepsReasons = group.protocolLevel >= Version.rulesLevel
+            group.propose(.adoptFunctions(.init(count: Self.runCountPerEntryMax, keepsTimeoutReasons: keepsReasons))) {
+                [self] result in
                 isInFlight = false
                 if case .success = result { tick() }
             }

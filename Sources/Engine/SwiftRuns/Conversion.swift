@@ -23,10 +23,11 @@ public protocol FormerRuns: AnyObject {
 
 extension ExecutionMachine {
     /// Makes a history for each run from its checkpoints.
-    func convertRuns(_ count: Int, _ context: ApplyContext) -> [ExecutionEffect] {
-        let given = formerRuns?.handOver(limit: count, in: self) ?? []
+    func convertRuns(_ command: ExecutionCommand.AdoptFunctions, _ context: ApplyContext) -> [ExecutionEffect] {
+        let given = formerRuns?.handOver(limit: Int(command.count), in: self) ?? []
         var change = makeChange(context)
         for function in given {
+            if function.status == .timedOut, !command.keepsTimeoutReasons { function.failure = "" }
             let run = Execution(function, runID: change.makeRunID("\(function.id)"))
             insert(run)
             if !run.isRunning { countAsClosed(run) }

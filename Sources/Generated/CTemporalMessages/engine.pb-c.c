@@ -2877,7 +2877,7 @@ const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__start_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__adopt_functions__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__adopt_functions__field_descriptors[2] =
 {
   {
     "count",
@@ -2891,14 +2891,27 @@ static const ProtobufCFieldDescriptor raftoral__engine__adopt_functions__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_timeout_reasons",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdoptFunctions, keeps_timeout_reasons),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__adopt_functions__field_indices_by_name[] = {
   0,   /* field[0] = count */
+  1,   /* field[1] = keeps_timeout_reasons */
 };
 static const ProtobufCIntRange raftoral__engine__adopt_functions__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor =
 {
@@ -2908,7 +2921,7 @@ const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor =
   "Raftoral__Engine__AdoptFunctions",
   "raftoral.engine",
   sizeof(Raftoral__Engine__AdoptFunctions),
-  1,
+  2,
   raftoral__engine__adopt_functions__field_descriptors,
   raftoral__engine__adopt_functions__field_indices_by_name,
   1,  raftoral__engine__adopt_functions__number_ranges,

@@ -360,9 +360,12 @@ extension ExecutionCommand {
     public struct AdoptFunctions: Equatable, Sendable {
         /// At most.
         public var count: UInt32
+        /// From protocol level 7 on: release 0.2.0 drops them.
+        public var keepsTimeoutReasons: Bool
 
-        public init(count: UInt32 = 0) {
+        public init(count: UInt32 = 0, keepsTimeoutReasons: Bool = false) {
             self.count = count
+            self.keepsTimeoutReasons = keepsTimeoutReasons
         }
     }
 }
@@ -373,11 +376,13 @@ extension ExecutionCommand.AdoptFunctions: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            count: raw.pointee.count)
+            count: raw.pointee.count,
+            keepsTimeoutReasons: raw.pointee.keeps_timeout_reasons != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.count = self.count
+        raw.pointee.keeps_timeout_reasons = self.keepsTimeoutReasons ? 1 : 0
     }
 }
 

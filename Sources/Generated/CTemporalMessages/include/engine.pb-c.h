@@ -274,10 +274,14 @@ struct  Raftoral__Engine__AdoptFunctions
    * at most
    */
   uint32_t count;
+  /*
+   * from protocol level 7 on: release 0.2.0 drops them
+   */
+  protobuf_c_boolean keeps_timeout_reasons;
 };
 #define RAFTORAL__ENGINE__ADOPT_FUNCTIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__adopt_functions__descriptor) \
-    , 0 }
+    , 0, 0 }
 
 
 /*

@@ -143,10 +143,6 @@ package final class Runs {
             var isOver = false
 
             var needsPage: Bool { page.isEmpty && !isOver }
-
-            mutating func take(_ runs: [Execution]) {
-                (page, next, isOver) = (runs[...], runs.last?.id.index, runs.count < Runs.pageRunCount)
-            }
         }
 
         var memory: Source
@@ -172,7 +168,8 @@ package final class Runs {
                     page.append(run)
                     return page.count < Self.pageRunCount
                 }
-                cursor.memory.take(page)
+                cursor.memory = .init(
+                    page: page[...], next: page.last?.id.index, isOver: page.count < Self.pageRunCount)
             }
             guard !cursor.store.needsPage else {
                 return readPage(cursor, call) { [self] in visit($0, call, body, end) }
@@ -189,12 +186,14 @@ package final class Runs {
             try EngineTables.runs(
                 where: "remembered = 0 AND run < ? ORDER BY run DESC LIMIT \(Self.pageRunCount)", [.integer(before)],
                 in: database
-            ).compactMap { try? $0.decoded(withEventsIn: nil) }
+            ).map { (index: $0.index, run: try? $0.decoded(withEventsIn: nil)) }
         } completion: { [id = group.id] result in
             switch result {
             case .success(let page):
                 var cursor = cursor
-                cursor.store.take(page.map { Execution(of: $0.state, index: $0.index, group: id) })
+                let runs = page.compactMap(\.run).map { Execution(of: $0.state, index: $0.index, group: id) }
+                // A row that cannot be decoded is left out, and does not end the list.
+                cursor.store = .init(page: runs[...], next: page.last?.index, isOver: page.count < Self.pageRunCount)
                 completion(cursor)
             case .failure(let error): call.fail(.unavailable, "ended workflows cannot be listed: \(error)")
             }

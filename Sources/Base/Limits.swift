@@ -200,7 +200,7 @@ public struct NodeLimits: Sendable {
     public var commandByteCountMax = 3 << 20
     /// The history that a reset reads from disk goes into the log in pieces of this size.
     public var resetPieceByteCount = 1 << 20
-    /// Linearizable reads that wait on this node, for each group.
+    /// Reads that wait for the leader. As many may wait for the disk, to find runs that have left memory.
     public var pendingReadCountMax = 65_536
     /// From the proposal to its application; after this the caller learns that the outcome is unknown.
     public var proposalTimeoutMilliseconds: UInt64 = 10_000

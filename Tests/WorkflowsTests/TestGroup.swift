@@ -15,6 +15,8 @@ final class TestGroup: Group {
     let node: NodeContext
     var isLeader = true
     var term: Term = 1
+    /// Reads of the store that wait. Each fails when the test calls it.
+    var storeReads: [() -> Void] = []
     var onApply: () -> Void = {}
     private(set) var appliedIndex: LogIndex = 0
     private var proposals: [([UInt8], AnyObject?, (Result<Void, CommandError>) -> Void)] = []
@@ -77,7 +79,7 @@ final class TestGroup: Group {
     func readStore<Output: Sendable>(
         after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void
-    ) { completion(.failure(.closed)) }
+    ) { storeReads.append { completion(.failure(.closed)) } }
 }
 
 final class TestCall: ServiceCall {

@@ -27,6 +27,7 @@ package final class Runs {
     var evictedAt: LogIndex = 0
     /// Of the histories that this node has read from its store for resets in progress.
     var resetByteCount = 0
+    private var storeReadCount = 0
 
     init(_ group: any Group, _ machine: EngineMachine) {
         self.group = group
@@ -50,7 +51,7 @@ package final class Runs {
             readEvicted(name) { result in
                 switch result {
                 case .success(let run): body(run)
-                case .failure(let error): call.fail(.unavailable, "the workflow cannot be read: \(error)")
+                case .failure(let error): call.fail(Self.status("the workflow cannot be read", error))
                 }
             }
         }
@@ -96,7 +97,7 @@ package final class Runs {
             case .workflow(let id, runID: ""): ("workflow_id = ? ORDER BY run DESC LIMIT 1", [.text(id)])
             case .workflow(let id, let runID): ("workflow_id = ? AND run_id = ?", [.text(id), .text(runID)])
             }
-        group.readStore(after: evictedAt) { database throws(StorageError) -> Result<StoredExecution?, any Error> in
+        readStore { database throws(StorageError) -> Result<StoredExecution?, any Error> in
             let row = try EngineTables.runs(where: condition, values, in: database).first
             do { return .success(try row?.decoded(withEventsIn: database)) } catch let error as StorageError {
                 throw error
@@ -106,6 +107,26 @@ package final class Runs {
         } completion: { [id = group.id] result in
             completion(Result { try result.get().get().map { try Execution($0, group: id) } })
         }
+    }
+
+    /// A read stays queued when its caller leaves, so the number of open calls does not bound the reads.
+    private func readStore<Output: Sendable>(
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, any Error>) -> Void
+    ) {
+        guard storeReadCount < group.node.limits.node.pendingReadCountMax else {
+            let reason = "node \(group.node.id) has \(storeReadCount) reads of its disk waiting: try again later"
+            return completion(.failure(CommandError.overloaded(reason)))
+        }
+        storeReadCount += 1
+        group.readStore(after: evictedAt, query) { [self] result in
+            storeReadCount -= 1
+            completion(result.mapError { $0 })
+        }
+    }
+
+    private static func status(_ what: String, _ error: any Error) -> GRPCStatus {
+        (error as? CommandError)?.status ?? GRPCStatus(.unavailable, "\(what): \(error)")
     }
 
     /// Until the store has converted the ended runs of release 0.1.0, it would deny that they exist.
@@ -182,7 +203,7 @@ package final class Runs {
 
     private func readPage(_ cursor: Cursor, _ call: any ServiceCall, completion: @escaping (Cursor) -> Void) {
         let before = cursor.store.next.map { Int64(clamping: $0.rawValue) } ?? .max
-        group.readStore(after: evictedAt) { database throws(StorageError) in
+        readStore { database throws(StorageError) in
             try EngineTables.runs(
                 where: "remembered = 0 AND run < ? ORDER BY run DESC LIMIT \(Self.pageRunCount)", [.integer(before)],
                 in: database
@@ -195,7 +216,7 @@ package final class Runs {
                 // A row that cannot be decoded is left out, and does not end the list.
                 cursor.store = .init(page: runs[...], next: page.last?.index, isOver: page.count < Self.pageRunCount)
                 completion(cursor)
-            case .failure(let error): call.fail(.unavailable, "ended workflows cannot be listed: \(error)")
+            case .failure(let error): call.fail(Self.status("ended workflows cannot be listed", error))
             }
         }
     }

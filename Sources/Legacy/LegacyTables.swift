@@ -87,14 +87,21 @@ extension LegacyState {
 
     /// Moves evicted runs into the engine's tables, one at a time. A row that is no valid run stays, and backups show it.
     private static func convertRuns(_ database: StateDatabase, _ group: GroupID) throws(StorageError) {
-        var indexes: [StateValue] = []
-        try database.each("SELECT run FROM runs WHERE remembered = 0 LIMIT \(storedRunCountPerBatchMax)") {
-            indexes.append(.integer($0.integer(0)))
-        }
-        for index in indexes {
+        var (last, convertedCount): (Int64, Int) = (0, 0)
+        while convertedCount < storedRunCountPerBatchMax {
+            var next: Int64?
+            try database.each(
+                "SELECT run FROM runs WHERE remembered = 0 AND run > ? ORDER BY run LIMIT 1", [.integer(last)]
+            ) {
+                next = $0.integer(0)
+            }
+            guard let next else { return }
+            last = next
+            let index = StateValue.integer(next)
             guard let run = try read(where: "run = ?", [index], database, group).first.flatMap({ try? $0.get() }) else {
                 continue
             }
+            convertedCount += 1
             for row in EngineTables.statements(Execution(converting: run).takeUnstored(), isInMemory: false) {
                 try database.execute(row.sql, row.values)
             }

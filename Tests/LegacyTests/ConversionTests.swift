@@ -99,7 +99,7 @@ final class ConversionTests: XCTestCase {
         return run.text
     }
 
-    /// More of them than one batch converts, with a restart in between.
+    /// More of them than one batch converts, with restarts in between.
     func test_runsThatOnlyTheStoreHasAreConvertedThere() throws {
         var limits = WorkflowLimits()
         limits.endedCountMax = 2
@@ -128,6 +128,21 @@ final class ConversionTests: XCTestCase {
         }
         XCTAssertEqual(stored, expected)
         XCTAssertEqual(try database.number("SELECT (SELECT count(*) FROM runs) + (SELECT count(*) FROM records)"), 0)
+    }
+
+    func test_rowsThatAreNoRunsKeepNoOtherFromBeingConverted() throws {
+        var limits = WorkflowLimits()
+        limits.endedCountMax = 2
+        let bench = Bench(limits: limits)
+        for number in 0..<1_002 { XCTAssertEqual(bench.end(try bench.run("w\(number)")), .ended) }
+        try bench.save()
+        let database = try XCTUnwrap(try bench.store.load()).database
+        try database.run("UPDATE runs SET status_code = 99 WHERE run < 20")
+        bench.settle(limits)
+        bench.convert(count: 10)
+        for _ in 0..<10 where bench.machine.wantsStoring { try bench.save() }
+        XCTAssertFalse(bench.machine.wantsStoring)
+        XCTAssertEqual(try database.number("SELECT count(*) FROM runs"), 10)
     }
 
     func test_runsAreFoundByTheirOwners() throws {

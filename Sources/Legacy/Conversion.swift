@@ -9,7 +9,9 @@ import RaftoralWorkflows
 /// run release 0.2.0, which applies the command but waits for an operator to propose it.
 final class Conversion: GroupService {
     /// Runs that one log entry converts.
-    private static let runCountPerEntryMax: UInt32 = 500
+    private static let runCountPerEntryMax = 500
+    /// The size of the runs that one log entry converts, on the loop. A larger run has an entry to itself.
+    private static let byteCountPerEntryMax = 8 << 20
 
     private let group: any Group
     private let machine: EngineMachine
@@ -33,8 +35,10 @@ final class Conversion: GroupService {
                 return
             }
             group.node.log(.notice, "converting the workflows of release 0.1.0", ["left": "\(leftCount)"])
+            let count = machine.engine[LegacyState.self]?.runs.handOverCount(
+                countMax: Self.runCountPerEntryMax, byteCountMax: Self.byteCountPerEntryMax)
             let keepsReasons = group.protocolLevel >= Version.rulesLevel
-            group.propose(.adoptFunctions(.init(count: Self.runCountPerEntryMax, keepsTimeoutReasons: keepsReasons))) {
+            group.propose(.adoptFunctions(.init(count: UInt32(count ?? 1), keepsTimeoutReasons: keepsReasons))) {
                 [self] result in
                 isInFlight = false
                 if case .success = result { tick() }

@@ -178,6 +178,19 @@ final class LegacyRuns {
         return run
     }
 
+    /// How many of the runs that `handOver` gives next are within both limits; at least 1.
+    func handOverCount(countMax: Int, byteCountMax: Int) -> Int {
+        var (count, total) = (0, 0)
+        func take(_ index: LogIndex) -> Bool {
+            total += all[index]?.byteCount ?? 0
+            guard count < countMax, total <= byteCountMax else { return false }
+            count += 1
+            return true
+        }
+        if ended.allSatisfy(take) { running.ascending(take) }
+        return max(1, count)
+    }
+
     func handOver(limit: Int) -> [WorkflowRun] {
         var given: [WorkflowRun] = []
         while given.count < limit, let run = removeNext() {

@@ -4,6 +4,7 @@ import RaftoralModel
 import XCTest
 
 @testable import RaftoralEngine
+@testable import RaftoralLegacy
 @testable import RaftoralWorkflows
 
 /// A run is the same in the former format, in the engine, and after its conversion.
@@ -143,6 +144,15 @@ final class ConversionTests: XCTestCase {
         for _ in 0..<10 where bench.machine.wantsStoring { try bench.save() }
         XCTAssertFalse(bench.machine.wantsStoring)
         XCTAssertEqual(try database.number("SELECT count(*) FROM runs"), 10)
+    }
+
+    func test_anEntryConvertsABoundedNumberOfRunsAndBytes() throws {
+        let runs = try (0..<6).map { try former.run("w\($0)") }
+        XCTAssertEqual(former.checkpoint(runs[5], 0, String(repeating: "1", count: 10_000)), .recorded)
+        for run in runs[3...] { XCTAssertEqual(former.end(run), .ended) }
+        let legacy = try XCTUnwrap(former.machine.former).runs
+        let counts = [(100, 1 << 20), (4, 1 << 20), (100, 10_000), (100, 1)].map(legacy.handOverCount)
+        XCTAssertEqual(counts, [6, 4, 2, 1])
     }
 
     func test_runsAreFoundByTheirOwners() throws {

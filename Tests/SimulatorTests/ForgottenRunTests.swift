@@ -20,6 +20,7 @@ final class ForgottenRunTests: ClusterOfThree {
     override var limits: Limits {
         var limits = TestMachine.limits
         limits.node.resetPieceByteCount = 300
+        limits.workflow.listScanCountMax = 3
         return limits
     }
 
@@ -69,6 +70,17 @@ final class ForgottenRunTests: ClusterOfThree {
         return found
     }
 
+    /// By Raftoral's own API.
+    private func ownPages(_ request: ListWorkflowsRequest) throws -> [[String]] {
+        var (request, pages) = (request, [[String]]())
+        repeat {
+            let page: ListWorkflowsResponse = try ask(ListWorkflowsRequest.methodPath, request)
+            pages.append(page.workflows.map(\.workflowID))
+            request.pageToken = page.nextPageToken
+        } while !request.pageToken.isEmpty
+        return pages
+    }
+
     func test_forgottenWorkflowsAreReadListedAndCountForTheirIDs() throws {
         waitUntil("the cluster serves workers") {
             (self.machines[0].node?.cluster.membership.protocolLevel ?? 0) >= Version.engineLevel
@@ -107,6 +119,13 @@ final class ForgottenRunTests: ClusterOfThree {
         let counted: Temporal.CountWorkflowExecutionsResponse = try ask(
             Path.countWorkflowExecutions, Temporal.CountWorkflowExecutionsRequest(namespace: "default"))
         XCTAssertEqual(counted.count, 7)
+
+        let own: DescribeWorkflowResponse = try ask(
+            DescribeWorkflowRequest.methodPath, DescribeWorkflowRequest(workflowID: "w0"))
+        XCTAssertEqual(own.failure, "over")
+        XCTAssertEqual(try ownPages(.init(pageSize: 2)), [["last", "w4"], ["w3", "w2"], ["w1", "w0"], ["open"]])
+        XCTAssertEqual(try ownPages(.init(status: .terminated)), [["last", "w4", "w3"], ["w2", "w1", "w0"], []])
+        XCTAssertEqual(try ownPages(.init(type: "rare")), [[], [], []], "a page visits three runs here")
 
         XCTAssertThrowsError(try start("w0")) { error in
             XCTAssertEqual((error as? GRPCStatus)?.code, .alreadyExists, "\(error)")

@@ -64,8 +64,7 @@ public struct LogLimits: Sendable {
     public var retainedByteCountMax: UInt64 = 4 << 30
     /// Segments are filled with zeros ahead of time in pieces of this size.
     public var fillByteCount: UInt64 = 1 << 20
-    /// Once the disk is full, so many zeros are kept for what has been accepted and for votes: commands are refused
-    /// before they are used up.
+    /// Space that is kept for accepted entries and for votes once the disk is full. Commands are refused before it is used up.
     public var reserveByteCount: UInt64 = 1 << 20
 
     public init() {}
@@ -95,7 +94,7 @@ public struct WireLimits: Sendable {
     public var reservedCallByteCount = 256 << 10
     /// What an open call counts for, beside its headers and its request.
     public static let callOverheadByteCount = 2 << 10
-    /// After so many refused calls a connection reads no more until their answers are written.
+    /// Refused calls after which a connection reads no more until their answers are written.
     public var unsentRefusalCountMax = 1024
     /// Connections of one server, if file descriptors allow. Then a new one replaces one without calls.
     public var connectionCountMax = 16_384
@@ -115,8 +114,7 @@ public struct WireLimits: Sendable {
     public var idleProbeTimeoutMilliseconds: UInt64 = 2_000
     /// From accept to the end of the client preface and its SETTINGS.
     public var handshakeTimeoutMilliseconds: UInt64 = 10_000
-    /// TLS handshakes of callers that are under way; each has `handshakeTimeoutMilliseconds`. With one more, the one that
-    /// has been under way for longest is given up.
+    /// TLS handshakes of callers in progress; each has `handshakeTimeoutMilliseconds`. One more ends the oldest.
     public var handshakeCountMax = 1024
     /// Addresses of which a client remembers the names that their certificates have to bear.
     public var resolvedNameCountMax = 4096
@@ -172,14 +170,13 @@ public struct NodeLimits: Sendable {
     public var backupBytesPerSecondMax: UInt64 = 64 << 20
     /// A backup that nobody reads from for this long is dropped. A node has one at a time.
     public var backupIdleMilliseconds: UInt64 = 60_000
-    /// State stores are copied in pieces of this size, for followers and for backups …
+    /// The size of the pieces in which state stores are copied, for followers and for backups.
     public var imagePieceByteCount = 1 << 20
-    /// … and at most this fast, so that the node's other work has the disk.
+    /// The rate at which a state store is copied, so that the node's other work has the disk.
     public var imageBytesPerSecondMax: UInt64 = 64 << 20
     /// An image of another node's state store that is larger is not taken.
     public var imageByteCountMax: UInt64 = 256 << 30
-    /// An image goes after so long without a reader, and a follower that has not fetched anything for so long is offered
-    /// one again.
+    /// An image without a reader is deleted after this time. A follower that fetches nothing for this long is offered one again.
     public var imageIdleMilliseconds: UInt64 = 30_000
     /// Pieces of one image that are read, or wait for their turn, at the same time.
     public var imageReaderCountMax = 64
@@ -208,12 +205,11 @@ public struct NodeLimits: Sendable {
     public var voterCountMax = 5
     /// Silence after which the leader hands the runs of a node to others.
     public var ownerFailureMilliseconds: UInt64 = 2_000
-    /// A node whose loop is blocked by a step tells the others that it lives, and keeps its runs, for so long.
+    /// How long a node whose loop is blocked by a step keeps its runs, by reporting that it is alive.
     public var blockedOwnerMilliseconds: UInt64 = 60_000
-    /// A run that loses one owner after the other in the same step may be what takes them down: each further owner is
-    /// waited for by this much longer than the one before …
+    /// Each time a run loses its owner in the same step, the leader waits this many times longer: the step may be the cause.
     public var repeatedOwnerFailureFactor: UInt64 = 15
-    /// … up to this.
+    /// The longest wait that `repeatedOwnerFailureFactor` leads to.
     public var repeatedOwnerFailureMillisecondsMax: UInt64 = 60_000
     /// Bytes of entries that one group applies in one turn. The turn ends with the piece
     /// (`committedByteCountPerReadyMax`) that reaches this, so a long backlog leaves time for heartbeats and answers.
@@ -232,7 +228,7 @@ public struct NodeLimits: Sendable {
     public var unstoredByteCountMax: UInt64 = 256 << 20
     /// Entries that stay in the log behind the state store, for followers that are a little behind.
     public var keptEntryCount: UInt64 = 10_000
-    /// Likewise, in bytes of their data: the log is held in memory, too.
+    /// The bytes of the entries that `keptEntryCount` keeps. The log is held in memory, too.
     public var keptByteCount: UInt64 = 64 << 20
     /// A proposal that nothing was heard of for this long is proposed again.
     public var proposalRetryMilliseconds: UInt64 = 3_000
@@ -282,11 +278,11 @@ public struct NodeLimits: Sendable {
     public var reconcileMilliseconds: UInt64 = 200
     /// How often a node whose disk is full looks for space.
     public var fullDiskRetryMilliseconds: UInt64 = 500
-    /// A write under way for this long makes a disk slow: its node leads no group that another one can lead.
+    /// A write that takes this long makes a disk slow: its node leads no group that another one can lead.
     public var slowWriteMilliseconds: UInt64 = 1_000
     /// For how long after its last slow write a disk counts as slow.
     public var slowDiskMemoryMilliseconds: UInt64 = 10_000
-    /// A voter heard of within the time of so many heartbeats counts as living when another one is to be removed.
+    /// Before a voter is removed, the others count as alive if they were heard within this many heartbeats.
     public var freshContactHeartbeatCount: UInt64 = 5
     /// A voter that has been silent for this long may give its place to a learner, when there are as many voters as
     /// there may be.
@@ -303,7 +299,7 @@ public struct NodeLimits: Sendable {
     public var instanceReportMilliseconds: UInt64 = 500
     /// The time between writes of these reports to disk.
     public var instanceSaveMilliseconds: UInt64 = 2_000
-    /// Ownership changes of one node that are under way at the same time.
+    /// Ownership changes of one node that are in flight at the same time.
     public var claimBatchCountMax = 1024
     /// Timers that a leader fires at the same time.
     public var timerBatchCountMax = 1024
@@ -333,7 +329,7 @@ public struct ClientLimits: Sendable {
     public var equalLatencyMilliseconds: UInt64 = 2
     /// Names are resolved anew after this long, when there is a call.
     public var resolveMilliseconds: UInt64 = 30_000
-    /// Peers are asked who they are after this long, when there is a call.
+    /// After this long, the next call asks the peers for their ids again.
     public var askMilliseconds: UInt64 = 10_000
     /// An attempt that may be repeated at another peer gets this much of the call's time; so does a resolver.
     public var attemptMilliseconds: UInt64 = 5_000
@@ -419,9 +415,9 @@ public struct ReactorLimits: Sendable {
     public var resolverThreadCountMax = 4
     /// Threads for the bodies of steps that run off the loop. A body that blocks keeps its thread.
     public var stepThreadCountMax = 64
-    /// Workflow code that keeps the loop for this long is reported …
+    /// Workflow code that blocks the loop for this long is reported.
     public var blockedLoopMilliseconds: UInt64 = 1_000
-    /// … and again after each of these while it continues.
+    /// The interval of further reports while workflow code blocks the loop.
     public var blockedLoopReportMilliseconds: UInt64 = 10_000
     /// Calls from other threads fail after this time on a loop that was stopped and does not run again.
     public var stoppedLoopMilliseconds: UInt64 = 5_000
@@ -455,9 +451,9 @@ public struct TelemetryLimits: Sendable {
     public var familyCountMax = 2_000
     /// Sets of labels of one name.
     public var labelSetCountPerFamilyMax = 1_000
-    /// Lines of one kind that a peer can cause at once …
+    /// Lines of one kind that a peer can cause at once.
     public var logBurstCount: UInt64 = 10
-    /// … and then one each of these.
+    /// After a burst, the interval between log lines of one kind that a peer can cause.
     public var logIntervalMilliseconds: UInt64 = 1_000
     /// Streams of `grpc.health.v1.Health/Watch`.
     public var healthWatchCountMax = 1_024
@@ -487,9 +483,9 @@ public enum TraceLimits {
 
 /// Bounds of the message codec, which takes no configuration.
 public enum CodecLimits {
-    /// A decoding may take this much memory for its structs, whatever the length of its input …
+    /// A decoding may take this much memory for its structs, whatever the length of its input.
     public static let decodingByteCountMin = 64 << 10
-    /// … and this much for each byte of input beyond. The smallest Raft entry that is ever sent asks for about 22.
+    /// Further memory that decoding may take for each byte of input. The smallest Raft entry needs about 22.
     public static let decodingByteCountPerInputByte = 32
     /// What each thread keeps between messages.
     public static let keptArenaByteCountMax = 4 << 20

@@ -156,7 +156,7 @@ private struct FastPathWriter {
 private struct FastPathReader {
     private let all: UnsafeRawBufferPointer
     private var offset = 0
-    /// Fields of one message or entry, beyond which the general way looks at its cost.
+    /// A Raft message or entry with more fields is left to protobuf-c, which bounds the memory of decoding.
     private static let fieldCountMax = 64
 
     init(_ bytes: UnsafeRawBufferPointer) { all = bytes }

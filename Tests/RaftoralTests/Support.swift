@@ -43,7 +43,8 @@ class LoopTestCase: XCTestCase {
         // Threads of the runtime and of the test runner open a descriptor now and then, for a moment.
         let deadline = DispatchTime.now() + .seconds(60)
         while openDescriptorCount() > descriptorCountBefore, DispatchTime.now() < deadline { sched_yield() }
-        XCTAssertLessThanOrEqual(openDescriptorCount(), descriptorCountBefore, "descriptors leaked")
+        XCTAssertLessThanOrEqual(
+            openDescriptorCount(), descriptorCountBefore, "descriptors leaked: \(openDescriptors())")
     }
 
     /// Drives the loop until the condition holds; a failure when it does not within the time.
@@ -78,9 +79,12 @@ class LoopTestCase: XCTestCase {
 }
 
 /// Without the timers of the runtime's own threads, which come at their time and stay; ours are libuv's, which need none.
-func openDescriptorCount() -> Int {
-    ((try? FileDisk().list("/proc/self/fd")) ?? []).count { name in
-        (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/" + name)) != "anon_inode:[timerfd]"
+func openDescriptorCount() -> Int { openDescriptors().count { $0 != "anon_inode:[timerfd]" } }
+
+/// What each descriptor refers to. That of the listing itself is closed by now, and a timer may have its number.
+private func openDescriptors() -> [String] {
+    ((try? FileDisk().list("/proc/self/fd")) ?? []).compactMap { name in
+        try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/" + name)
     }
 }
 

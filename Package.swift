@@ -7,7 +7,7 @@ let imports: KeyValuePairs = [
     "Base": "Glibc",
     "Telemetry": "Logging Synchronization",
     "Raft": "DequeModule",
-    "Storage": "Raft CSQLite CChecksum Glibc",
+    "Storage": "Raft CSQLite CChecksum DequeModule Glibc",
     "StorageTesting": "Storage",
     "Transport": "CNGHTTP2 COpenSSLShims CZlib DequeModule Glibc",
     "Reactor": "CUV CUVShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
@@ -23,17 +23,17 @@ let imports: KeyValuePairs = [
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
     "Workflows":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
-    "Features": "Storage Transport Protobuf Messages TemporalMessages Engine Router Cluster Workflows",
+    "Features": "Storage Transport Protobuf Messages TemporalMessages Model Engine Router Cluster Workflows",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging",
+        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging",
     "Raftoral":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Cluster Model Runtime Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "ClientCommands":
-        "Storage Transport Protobuf Messages Access ClusterClient Reactor ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
         "Storage Messages Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc",
     "Simulator":

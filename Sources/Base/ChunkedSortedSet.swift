@@ -44,6 +44,11 @@ public struct ChunkedSortedSet<Element: Comparable> {
         return true
     }
 
+    @inlinable public func contains(_ element: Element) -> Bool {
+        let bucket = bucketIndex(of: element)
+        return bucket < buckets.count && buckets[bucket][Self.lowerBound(of: element, in: buckets[bucket])] == element
+    }
+
     /// Visits the elements above `bound`, smallest first, until `visit` returns false.
     @inlinable public func ascending(above bound: Element? = nil, _ visit: (Element) -> Bool) {
         var bucket = bound.map { bucketIndex(of: $0) } ?? 0

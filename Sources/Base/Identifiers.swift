@@ -105,3 +105,6 @@ public struct ProposalID: Hashable, Sendable {
         self.sequence = sequence
     }
 }
+
+/// The namespace of requests that name none. It always exists.
+public let defaultNamespace = "default"

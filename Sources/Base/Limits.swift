@@ -14,6 +14,29 @@ public struct Limits: Sendable {
 
     public init() {}
 
+    /// The memory that the defaults are made for.
+    public static let memoryByteCountDefault = 1 << 30
+    /// The least memory that limits can be fitted to.
+    public static let memoryByteCountMin = 256 << 20
+
+    /// Sizes the caches for a node that is to take about so much memory, at least `memoryByteCountMin`.
+    public mutating func fit(memoryByteCount: Int) {
+        let defaults = Limits()
+        // The program, the entries on their way and the batches of the store do not shrink.
+        let fixed = Self.memoryByteCountMin / 4 * 3
+        let share = Double(max(memoryByteCount, Self.memoryByteCountMin) - fixed)
+        func scaled(_ value: Int) -> Int { Int(Double(value) * share / Double(Self.memoryByteCountDefault - fixed)) }
+        workflow.cacheByteCountMax = scaled(defaults.workflow.cacheByteCountMax)
+        workflow.cachedRunCountMax = scaled(defaults.workflow.cachedRunCountMax)
+        state.cacheByteCount = scaled(defaults.state.cacheByteCount)
+        node.queuedTaskCountMax = scaled(defaults.node.queuedTaskCountMax)
+        guard memoryByteCount < Self.memoryByteCountDefault else { return }
+        node.keptByteCount = UInt64(scaled(Int(defaults.node.keptByteCount)))
+        node.imageHeldByteCountMax = node.keptByteCount
+        node.storeByteCount = max(4 << 20, UInt64(scaled(Int(defaults.node.storeByteCount))))
+        node.unstoredByteCountMax = max(32 << 20, UInt64(scaled(Int(defaults.node.unstoredByteCountMax))))
+    }
+
     /// One command or answer of Temporal's API. Either can hold the largest request, and what a node adds to it.
     package var largeMessageByteCountMax: Int { 2 * wire.messageByteCountMax }
 
@@ -61,7 +84,7 @@ public struct LogLimits: Sendable {
     public var segmentCountMax = 8
     /// Disk space of segments that stay for members that catch up, though no group needs them any more. It is never more
     /// than what is free besides. A node that was killed reads them all when it starts.
-    public var retainedByteCountMax: UInt64 = 4 << 30
+    public var retainedByteCountMax: UInt64 = 256 << 30
     /// Segments are filled with zeros ahead of time in pieces of this size.
     public var fillByteCount: UInt64 = 1 << 20
     /// Space that is kept for accepted entries and for votes once the disk is full. Commands are refused before it is used up.
@@ -71,8 +94,12 @@ public struct LogLimits: Sendable {
 }
 
 public struct StateLimits: Sendable {
-    /// Pages of one group's state store that are kept in memory.
-    public var cacheByteCount = 8 << 20
+    /// Pages of one group's state store that are kept in memory for writing. Each reader keeps an eighth of this.
+    public var cacheByteCount = 64 << 20
+    /// Lists and counts that run at the same time. Further ones wait.
+    public var scanCountMax = 2
+    /// The journal cannot be emptied while a list runs. Beyond this size, new lists wait until it has been.
+    public var journalByteCountMax = 64 << 20
 
     public init() {}
 }
@@ -174,8 +201,8 @@ public struct NodeLimits: Sendable {
     public var imagePieceByteCount = 1 << 20
     /// The rate at which a state store is copied, so that the node's other work has the disk.
     public var imageBytesPerSecondMax: UInt64 = 64 << 20
-    /// An image of another node's state store that is larger is not taken.
-    public var imageByteCountMax: UInt64 = 256 << 30
+    /// An image of another node's state store that is larger is not taken. Nor is one that exceeds the free disk space.
+    public var imageByteCountMax: UInt64 = 16 << 40
     /// An image without a reader is deleted after this time. A follower that fetches nothing for this long is offered one again.
     public var imageIdleMilliseconds: UInt64 = 30_000
     /// Pieces of one image that are read, or wait for their turn, at the same time.
@@ -183,7 +210,7 @@ public struct NodeLimits: Sendable {
     /// Entries after an image that stay in memory for nodes that fetch it.
     public var imageHeldEntryCountMax: UInt64 = 500_000
     /// The data of these entries.
-    public var imageHeldByteCountMax: UInt64 = 256 << 20
+    public var imageHeldByteCountMax: UInt64 = 64 << 20
     /// The time for a call that fetches a piece of an image.
     public var imagePieceTimeoutMilliseconds: UInt64 = 10_000
     /// The pause after such a call has failed, or after an image could not be made.
@@ -225,7 +252,8 @@ public struct NodeLimits: Sendable {
     /// Applied entries that the state store lacks. Beyond this, commands and the leader's entries wait for the store.
     public var unstoredEntryCountMax: UInt64 = 200_000
     /// The same in bytes of entries.
-    public var unstoredByteCountMax: UInt64 = 256 << 20
+    /// The same in bytes of entries. As many may wait to be applied.
+    public var unstoredByteCountMax: UInt64 = 128 << 20
     /// Entries that stay in the log behind the state store, for followers that are a little behind.
     public var keptEntryCount: UInt64 = 10_000
     /// The bytes of the entries that `keptEntryCount` keeps. The log is held in memory, too.
@@ -301,6 +329,12 @@ public struct NodeLimits: Sendable {
     public var instanceSaveMilliseconds: UInt64 = 2_000
     /// Ownership changes of one node that are in flight at the same time.
     public var claimBatchCountMax = 1024
+    /// Tasks of one queue that the leader keeps in memory. It reads further ones from the state store.
+    public var queuedTaskCountPerQueueMax = 2_000
+    /// The same for all queues together. A queue that is polled may always keep a few.
+    public var queuedTaskCountMax = 100_000
+    /// A list or count ends after this time, unless its caller's deadline comes earlier.
+    public var listMillisecondsMax: UInt64 = 60_000
     /// Timers that a leader fires at the same time.
     public var timerBatchCountMax = 1024
     /// How much faster or slower than true time the cluster's time may pass while it approaches the time of day.
@@ -352,7 +386,7 @@ public struct WorkflowLimits: Sendable {
     /// Checkpoints of one run of a Swift workflow.
     public var checkpointCountPerRunMax = 50_000
     /// Running workflows of a group. Further starts are refused.
-    public var runningCountMax = 1_000_000
+    public var runningCountMax = 1_000_000_000
     /// The key of a variable.
     public var variableKeyByteCountMax = 1024
     /// The value of a variable.
@@ -370,13 +404,21 @@ public struct WorkflowLimits: Sendable {
     public var historyByteCountPerRunMax = 64 << 20
     /// The text that says why a step or a run failed, or why a run stalls.
     public var failureByteCountMax = 16 << 10
-    /// Ended runs that stay in memory. The run that ended first is evicted first.
+    /// Memory for runs and variables. Runs beyond this are only in the state store. It may differ between nodes.
+    public var cacheByteCountMax = 320 << 20
+    /// Runs in this memory.
+    public var cachedRunCountMax = 90_000
+    /// A longer history stays in memory only as far as the next tasks of its run need it.
+    public var cachedHistoryByteCountMax = 128 << 10
+    /// The least retention that a namespace may be given.
+    public var retentionMillisecondsMin = 3_600_000
+    /// Below protocol level 7: ended runs that stay in memory. The run that ended first is evicted first.
     public var endedCountMax = 200_000
-    /// The memory of these runs.
+    /// Below protocol level 7: the memory of these runs.
     public var endedByteCountMax = 256 << 20
     /// Variables of a group.
     public var variableCountMax = 1_000_000
-    /// Runs and variables together, beyond which starts, checkpoints and puts are refused.
+    /// Variables, which are all in memory. Puts are refused at ⅞ of this. Below protocol level 7, runs count, too.
     public var stateByteCountMax = 768 << 20
     /// Runs looked at for one page of a listing; a page may be shorter than asked for because of it.
     public var listScanCountMax = 20_000
@@ -410,7 +452,7 @@ public struct ReactorLimits: Sendable {
     /// Jobs of Swift concurrency, and submitted actions, run per turn before input and output get theirs.
     public var jobCountPerTurnMax = 1024
     /// Threads for files and what else would block the loop.
-    public var workThreadCountMax = 4
+    public var workThreadCountMax = 8
     /// Threads that ask the resolver. Each may be held up by it for long.
     public var resolverThreadCountMax = 4
     /// Threads for the bodies of steps that run off the loop. A body that blocks keeps its thread.

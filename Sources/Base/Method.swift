@@ -7,6 +7,17 @@ package struct Method: Sendable {
         case peer, peerOrReader, peerOrAdmin
     }
 
+    /// Which roles count: those for the whole cluster always do.
+    package enum Scope: Sendable {
+        case cluster
+        /// Also a role for the namespace of the request, which must exist.
+        case existing
+        /// Also a role for the namespace that the request names.
+        case named
+        /// Also a role for any namespace.
+        case any
+    }
+
     /// Which node answers. Other nodes forward the call to the leader of the workflows.
     package enum Node: Sendable { case any, leader }
 
@@ -31,7 +42,7 @@ package struct Method: Sendable {
     /// `/package.Service/Method`
     package let path: String
     package let role: Role
-    package let hasNamespace: Bool
+    package let namespace: Scope
     /// The lowest protocol level of the cluster at which the method is served.
     package let level: UInt32
     /// The method is not served while runs of release 0.1.0 are converted.
@@ -41,12 +52,12 @@ package struct Method: Sendable {
     package let size: Size
 
     package init(
-        _ path: String, role: Role, hasNamespace: Bool = false, level: UInt32 = 0, needsRuns: Bool = false,
+        _ path: String, role: Role, namespace: Scope = .cluster, level: UInt32 = 0, needsRuns: Bool = false,
         node: Node = .any, whenUnready: Dismissal = .stays, size: Size = .normal
     ) {
         self.path = path
         self.role = role
-        self.hasNamespace = hasNamespace
+        self.namespace = namespace
         self.level = level
         self.needsRuns = needsRuns
         self.node = node

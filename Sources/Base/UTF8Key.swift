@@ -2,7 +2,7 @@ import Glibc
 
 /// Text that is equal only to the same bytes. `String` compares by Unicode equivalence, whose tables change between
 /// versions of the standard library: replicas must not depend on them.
-package struct UTF8Key: Hashable, Comparable {
+package struct UTF8Key: Hashable, Comparable, Sendable {
     package let text: String
 
     package init(_ text: String) { self.text = text }

@@ -20,7 +20,7 @@ Row = dict[str, str | int | bool]
 # The columns of a row, and their labels in Swift's `Method`.
 COLUMNS = {
     "role": "role",
-    "namespace": "hasNamespace",
+    "namespace": "namespace",
     "level": "level",
     "runs": "needsRuns",
     "node": "node",

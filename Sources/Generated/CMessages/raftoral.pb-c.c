@@ -1762,6 +1762,96 @@ void   raftoral__terminate_workflow_response__free_unpacked
   assert(message->base.descriptor == &raftoral__terminate_workflow_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__delete_workflow_request__init
+                     (Raftoral__DeleteWorkflowRequest         *message)
+{
+  static const Raftoral__DeleteWorkflowRequest init_value = RAFTORAL__DELETE_WORKFLOW_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__delete_workflow_request__get_packed_size
+                     (const Raftoral__DeleteWorkflowRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__delete_workflow_request__pack
+                     (const Raftoral__DeleteWorkflowRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__delete_workflow_request__pack_to_buffer
+                     (const Raftoral__DeleteWorkflowRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeleteWorkflowRequest *
+       raftoral__delete_workflow_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeleteWorkflowRequest *)
+     protobuf_c_message_unpack (&raftoral__delete_workflow_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__delete_workflow_request__free_unpacked
+                     (Raftoral__DeleteWorkflowRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__delete_workflow_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__delete_workflow_response__init
+                     (Raftoral__DeleteWorkflowResponse         *message)
+{
+  static const Raftoral__DeleteWorkflowResponse init_value = RAFTORAL__DELETE_WORKFLOW_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__delete_workflow_response__get_packed_size
+                     (const Raftoral__DeleteWorkflowResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__delete_workflow_response__pack
+                     (const Raftoral__DeleteWorkflowResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__delete_workflow_response__pack_to_buffer
+                     (const Raftoral__DeleteWorkflowResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__DeleteWorkflowResponse *
+       raftoral__delete_workflow_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__DeleteWorkflowResponse *)
+     protobuf_c_message_unpack (&raftoral__delete_workflow_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__delete_workflow_response__free_unpacked
+                     (Raftoral__DeleteWorkflowResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message)
 {
@@ -3247,6 +3337,96 @@ void   raftoral__begin_backup_response__free_unpacked
   assert(message->base.descriptor == &raftoral__begin_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__get_backup_progress_request__init
+                     (Raftoral__GetBackupProgressRequest         *message)
+{
+  static const Raftoral__GetBackupProgressRequest init_value = RAFTORAL__GET_BACKUP_PROGRESS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_backup_progress_request__get_packed_size
+                     (const Raftoral__GetBackupProgressRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_backup_progress_request__pack
+                     (const Raftoral__GetBackupProgressRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_backup_progress_request__pack_to_buffer
+                     (const Raftoral__GetBackupProgressRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetBackupProgressRequest *
+       raftoral__get_backup_progress_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetBackupProgressRequest *)
+     protobuf_c_message_unpack (&raftoral__get_backup_progress_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_backup_progress_request__free_unpacked
+                     (Raftoral__GetBackupProgressRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_backup_progress_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_backup_progress_response__init
+                     (Raftoral__GetBackupProgressResponse         *message)
+{
+  static const Raftoral__GetBackupProgressResponse init_value = RAFTORAL__GET_BACKUP_PROGRESS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_backup_progress_response__get_packed_size
+                     (const Raftoral__GetBackupProgressResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_backup_progress_response__pack
+                     (const Raftoral__GetBackupProgressResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_backup_progress_response__pack_to_buffer
+                     (const Raftoral__GetBackupProgressResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetBackupProgressResponse *
+       raftoral__get_backup_progress_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetBackupProgressResponse *)
+     protobuf_c_message_unpack (&raftoral__get_backup_progress_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_backup_progress_response__free_unpacked
+                     (Raftoral__GetBackupProgressResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_backup_progress_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__read_backup_request__init
                      (Raftoral__ReadBackupRequest         *message)
 {
@@ -4589,7 +4769,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__execution_input__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__execution_input__field_descriptors[3] =
 {
   {
     "command",
@@ -4615,15 +4795,28 @@ static const ProtobufCFieldDescriptor raftoral__execution_input__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExecutionInput, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__execution_input__field_indices_by_name[] = {
   0,   /* field[0] = command */
+  2,   /* field[2] = namespace */
   1,   /* field[1] = offers */
 };
 static const ProtobufCIntRange raftoral__execution_input__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
 {
@@ -4633,14 +4826,14 @@ const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
   "Raftoral__ExecutionInput",
   "raftoral",
   sizeof(Raftoral__ExecutionInput),
-  2,
+  3,
   raftoral__execution_input__field_descriptors,
   raftoral__execution_input__field_indices_by_name,
   1,  raftoral__execution_input__number_ranges,
   (ProtobufCMessageInit) raftoral__execution_input__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[10] =
 {
   {
     "workflow_id",
@@ -4750,9 +4943,22 @@ static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowStart, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   3,   /* field[3] = input */
+  9,   /* field[9] = namespace */
   5,   /* field[5] = owner_incarnation */
   4,   /* field[4] = owner_node_id */
   6,   /* field[6] = request_id */
@@ -4765,7 +4971,7 @@ static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_start__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
 {
@@ -4775,7 +4981,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   "Raftoral__WorkflowStart",
   "raftoral",
   sizeof(Raftoral__WorkflowStart),
-  9,
+  10,
   raftoral__workflow_start__field_descriptors,
   raftoral__workflow_start__field_indices_by_name,
   1,  raftoral__workflow_start__number_ranges,
@@ -5786,7 +5992,7 @@ const ProtobufCMessageDescriptor raftoral__payload__descriptor =
   (ProtobufCMessageInit) raftoral__payload__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_descriptors[6] =
 {
   {
     "workflow_id",
@@ -5848,9 +6054,22 @@ static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = input */
+  5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   2,   /* field[2] = version */
   0,   /* field[0] = workflow_id */
@@ -5859,7 +6078,7 @@ static const unsigned raftoral__start_workflow_request__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__start_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor =
 {
@@ -5869,7 +6088,7 @@ const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor =
   "Raftoral__StartWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__StartWorkflowRequest),
-  5,
+  6,
   raftoral__start_workflow_request__field_descriptors,
   raftoral__start_workflow_request__field_indices_by_name,
   1,  raftoral__start_workflow_request__number_ranges,
@@ -5927,7 +6146,7 @@ const ProtobufCMessageDescriptor raftoral__start_workflow_response__descriptor =
   (ProtobufCMessageInit) raftoral__start_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__field_descriptors[3] =
 {
   {
     "workflow_id",
@@ -5953,15 +6172,28 @@ static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkflowResultRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_workflow_result_request__field_indices_by_name[] = {
+  2,   /* field[2] = namespace */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__get_workflow_result_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__get_workflow_result_request__descriptor =
 {
@@ -5971,7 +6203,7 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_result_request__descript
   "Raftoral__GetWorkflowResultRequest",
   "raftoral",
   sizeof(Raftoral__GetWorkflowResultRequest),
-  2,
+  3,
   raftoral__get_workflow_result_request__field_descriptors,
   raftoral__get_workflow_result_request__field_indices_by_name,
   1,  raftoral__get_workflow_result_request__number_ranges,
@@ -6042,7 +6274,7 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_result_response__descrip
   (ProtobufCMessageInit) raftoral__get_workflow_result_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -6080,8 +6312,21 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_request__field_indices_by_name[] = {
+  3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
   2,   /* field[2] = stale */
   0,   /* field[0] = workflow_id */
@@ -6089,7 +6334,7 @@ static const unsigned raftoral__describe_workflow_request__field_indices_by_name
 static const ProtobufCIntRange raftoral__describe_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_request__descriptor =
 {
@@ -6099,7 +6344,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_request__descriptor
   "Raftoral__DescribeWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowRequest),
-  3,
+  4,
   raftoral__describe_workflow_request__field_descriptors,
   raftoral__describe_workflow_request__field_indices_by_name,
   1,  raftoral__describe_workflow_request__number_ranges,
@@ -6571,7 +6816,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_descriptors[6] =
 {
   {
     "workflow_type",
@@ -6621,17 +6866,43 @@ static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListWorkflowsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListWorkflowsRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__list_workflows_request__field_indices_by_name[] = {
+  4,   /* field[4] = namespace */
   2,   /* field[2] = page_size */
   3,   /* field[3] = page_token */
+  5,   /* field[5] = query */
   1,   /* field[1] = status */
   0,   /* field[0] = workflow_type */
 };
 static const ProtobufCIntRange raftoral__list_workflows_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__list_workflows_request__descriptor =
 {
@@ -6641,7 +6912,7 @@ const ProtobufCMessageDescriptor raftoral__list_workflows_request__descriptor =
   "Raftoral__ListWorkflowsRequest",
   "raftoral",
   sizeof(Raftoral__ListWorkflowsRequest),
-  4,
+  6,
   raftoral__list_workflows_request__field_descriptors,
   raftoral__list_workflows_request__field_indices_by_name,
   1,  raftoral__list_workflows_request__number_ranges,
@@ -6699,7 +6970,7 @@ const ProtobufCMessageDescriptor raftoral__list_workflows_response__descriptor =
   (ProtobufCMessageInit) raftoral__list_workflows_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -6737,8 +7008,21 @@ static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TerminateWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__terminate_workflow_request__field_indices_by_name[] = {
+  3,   /* field[3] = namespace */
   2,   /* field[2] = reason */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
@@ -6746,7 +7030,7 @@ static const unsigned raftoral__terminate_workflow_request__field_indices_by_nam
 static const ProtobufCIntRange raftoral__terminate_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descriptor =
 {
@@ -6756,7 +7040,7 @@ const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descripto
   "Raftoral__TerminateWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__TerminateWorkflowRequest),
-  3,
+  4,
   raftoral__terminate_workflow_request__field_descriptors,
   raftoral__terminate_workflow_request__field_indices_by_name,
   1,  raftoral__terminate_workflow_request__number_ranges,
@@ -6814,7 +7098,89 @@ const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descript
   (ProtobufCMessageInit) raftoral__terminate_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__delete_workflow_request__field_descriptors[3] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeleteWorkflowRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeleteWorkflowRequest, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeleteWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__delete_workflow_request__field_indices_by_name[] = {
+  2,   /* field[2] = namespace */
+  1,   /* field[1] = run_id */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__delete_workflow_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeleteWorkflowRequest",
+  "DeleteWorkflowRequest",
+  "Raftoral__DeleteWorkflowRequest",
+  "raftoral",
+  sizeof(Raftoral__DeleteWorkflowRequest),
+  3,
+  raftoral__delete_workflow_request__field_descriptors,
+  raftoral__delete_workflow_request__field_indices_by_name,
+  1,  raftoral__delete_workflow_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__delete_workflow_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__delete_workflow_response__field_descriptors NULL
+#define raftoral__delete_workflow_response__field_indices_by_name NULL
+#define raftoral__delete_workflow_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__delete_workflow_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DeleteWorkflowResponse",
+  "DeleteWorkflowResponse",
+  "Raftoral__DeleteWorkflowResponse",
+  "raftoral",
+  sizeof(Raftoral__DeleteWorkflowResponse),
+  0,
+  raftoral__delete_workflow_response__field_descriptors,
+  raftoral__delete_workflow_response__field_indices_by_name,
+  0,  raftoral__delete_workflow_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__delete_workflow_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[6] =
 {
   {
     "workflow_id",
@@ -6876,9 +7242,22 @@ static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SignalWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__signal_workflow_request__field_indices_by_name[] = {
   2,   /* field[2] = name */
+  5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run_id */
   3,   /* field[3] = value */
@@ -6887,7 +7266,7 @@ static const unsigned raftoral__signal_workflow_request__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__signal_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
 {
@@ -6897,7 +7276,7 @@ const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
   "Raftoral__SignalWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__SignalWorkflowRequest),
-  5,
+  6,
   raftoral__signal_workflow_request__field_descriptors,
   raftoral__signal_workflow_request__field_indices_by_name,
   1,  raftoral__signal_workflow_request__number_ranges,
@@ -6922,7 +7301,7 @@ const ProtobufCMessageDescriptor raftoral__signal_workflow_response__descriptor 
   (ProtobufCMessageInit) raftoral__signal_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -6960,8 +7339,21 @@ static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CancelWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cancel_workflow_request__field_indices_by_name[] = {
+  3,   /* field[3] = namespace */
   2,   /* field[2] = reason */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
@@ -6969,7 +7361,7 @@ static const unsigned raftoral__cancel_workflow_request__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__cancel_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor =
 {
@@ -6979,7 +7371,7 @@ const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor =
   "Raftoral__CancelWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__CancelWorkflowRequest),
-  3,
+  4,
   raftoral__cancel_workflow_request__field_descriptors,
   raftoral__cancel_workflow_request__field_indices_by_name,
   1,  raftoral__cancel_workflow_request__number_ranges,
@@ -7004,7 +7396,7 @@ const ProtobufCMessageDescriptor raftoral__cancel_workflow_response__descriptor 
   (ProtobufCMessageInit) raftoral__cancel_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -7042,16 +7434,29 @@ static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkflowProgressRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_workflow_progress_request__field_indices_by_name[] = {
   2,   /* field[2] = after_log_index */
+  3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__get_workflow_progress_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__get_workflow_progress_request__descriptor =
 {
@@ -7061,7 +7466,7 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_progress_request__descri
   "Raftoral__GetWorkflowProgressRequest",
   "raftoral",
   sizeof(Raftoral__GetWorkflowProgressRequest),
-  3,
+  4,
   raftoral__get_workflow_progress_request__field_descriptors,
   raftoral__get_workflow_progress_request__field_indices_by_name,
   1,  raftoral__get_workflow_progress_request__number_ranges,
@@ -7145,7 +7550,7 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_progress_response__descr
   (ProtobufCMessageInit) raftoral__get_workflow_progress_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -7183,16 +7588,29 @@ static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__query_workflow_request__field_indices_by_name[] = {
   2,   /* field[2] = name */
+  3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
 };
 static const ProtobufCIntRange raftoral__query_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor =
 {
@@ -7202,7 +7620,7 @@ const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor =
   "Raftoral__QueryWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__QueryWorkflowRequest),
-  3,
+  4,
   raftoral__query_workflow_request__field_descriptors,
   raftoral__query_workflow_request__field_indices_by_name,
   1,  raftoral__query_workflow_request__number_ranges,
@@ -7247,7 +7665,7 @@ const ProtobufCMessageDescriptor raftoral__query_workflow_response__descriptor =
   (ProtobufCMessageInit) raftoral__query_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_descriptors[6] =
 {
   {
     "workflow_id",
@@ -7309,10 +7727,23 @@ static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateWorkflowRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__update_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = input */
   2,   /* field[2] = name */
+  5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run_id */
   0,   /* field[0] = workflow_id */
@@ -7320,7 +7751,7 @@ static const unsigned raftoral__update_workflow_request__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__update_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__update_workflow_request__descriptor =
 {
@@ -7330,7 +7761,7 @@ const ProtobufCMessageDescriptor raftoral__update_workflow_request__descriptor =
   "Raftoral__UpdateWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__UpdateWorkflowRequest),
-  5,
+  6,
   raftoral__update_workflow_request__field_descriptors,
   raftoral__update_workflow_request__field_indices_by_name,
   1,  raftoral__update_workflow_request__number_ranges,
@@ -8774,6 +9205,75 @@ const ProtobufCMessageDescriptor raftoral__begin_backup_response__descriptor =
   (ProtobufCMessageInit) raftoral__begin_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+#define raftoral__get_backup_progress_request__field_descriptors NULL
+#define raftoral__get_backup_progress_request__field_indices_by_name NULL
+#define raftoral__get_backup_progress_request__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__get_backup_progress_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetBackupProgressRequest",
+  "GetBackupProgressRequest",
+  "Raftoral__GetBackupProgressRequest",
+  "raftoral",
+  sizeof(Raftoral__GetBackupProgressRequest),
+  0,
+  raftoral__get_backup_progress_request__field_descriptors,
+  raftoral__get_backup_progress_request__field_indices_by_name,
+  0,  raftoral__get_backup_progress_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_backup_progress_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_backup_progress_response__field_descriptors[2] =
+{
+  {
+    "copied_byte_count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetBackupProgressResponse, copied_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "byte_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetBackupProgressResponse, byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_backup_progress_response__field_indices_by_name[] = {
+  1,   /* field[1] = byte_count */
+  0,   /* field[0] = copied_byte_count */
+};
+static const ProtobufCIntRange raftoral__get_backup_progress_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__get_backup_progress_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetBackupProgressResponse",
+  "GetBackupProgressResponse",
+  "Raftoral__GetBackupProgressResponse",
+  "raftoral",
+  sizeof(Raftoral__GetBackupProgressResponse),
+  2,
+  raftoral__get_backup_progress_response__field_descriptors,
+  raftoral__get_backup_progress_response__field_indices_by_name,
+  1,  raftoral__get_backup_progress_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_backup_progress_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__read_backup_request__field_descriptors[2] =
 {
   {
@@ -9185,7 +9685,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[10] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[11] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -9197,9 +9697,11 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "GetWorkflowProgress", &raftoral__get_workflow_progress_request__descriptor, &raftoral__get_workflow_progress_response__descriptor },
   { "QueryWorkflow", &raftoral__query_workflow_request__descriptor, &raftoral__query_workflow_response__descriptor },
   { "UpdateWorkflow", &raftoral__update_workflow_request__descriptor, &raftoral__update_workflow_response__descriptor },
+  { "DeleteWorkflow", &raftoral__delete_workflow_request__descriptor, &raftoral__delete_workflow_response__descriptor },
 };
 const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   6,        /* CancelWorkflow */
+  10,        /* DeleteWorkflow */
   2,        /* DescribeWorkflow */
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
@@ -9217,7 +9719,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  10,
+  11,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -9301,6 +9803,14 @@ void raftoral__workflow_service__update_workflow(ProtobufCService *service,
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__workflow_service__delete_workflow(ProtobufCService *service,
+                                                 const Raftoral__DeleteWorkflowRequest *input,
+                                                 Raftoral__DeleteWorkflowResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)
 {
@@ -9371,26 +9881,28 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[8] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[9] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
   { "Remove", &raftoral__remove_request__descriptor, &raftoral__remove_response__descriptor },
   { "TransferLeader", &raftoral__transfer_leader_request__descriptor, &raftoral__transfer_leader_response__descriptor },
   { "BeginBackup", &raftoral__begin_backup_request__descriptor, &raftoral__begin_backup_response__descriptor },
+  { "GetBackupProgress", &raftoral__get_backup_progress_request__descriptor, &raftoral__get_backup_progress_response__descriptor },
   { "ReadBackup", &raftoral__read_backup_request__descriptor, &raftoral__read_backup_response__descriptor },
   { "EndBackup", &raftoral__end_backup_request__descriptor, &raftoral__end_backup_response__descriptor },
   { "Upgrade", &raftoral__upgrade_request__descriptor, &raftoral__upgrade_response__descriptor },
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   4,        /* BeginBackup */
-  6,        /* EndBackup */
+  7,        /* EndBackup */
+  5,        /* GetBackupProgress */
   0,        /* Join */
-  5,        /* ReadBackup */
+  6,        /* ReadBackup */
   2,        /* Remove */
   1,        /* Status */
   3,        /* TransferLeader */
-  7         /* Upgrade */
+  8         /* Upgrade */
 };
 const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
 {
@@ -9399,7 +9911,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  8,
+  9,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -9443,13 +9955,21 @@ void raftoral__cluster_service__begin_backup(ProtobufCService *service,
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__cluster_service__get_backup_progress(ProtobufCService *service,
+                                                    const Raftoral__GetBackupProgressRequest *input,
+                                                    Raftoral__GetBackupProgressResponse_Closure closure,
+                                                    void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__cluster_service__read_backup(ProtobufCService *service,
                                             const Raftoral__ReadBackupRequest *input,
                                             Raftoral__ReadBackupResponse_Closure closure,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__end_backup(ProtobufCService *service,
                                            const Raftoral__EndBackupRequest *input,
@@ -9457,7 +9977,7 @@ void raftoral__cluster_service__end_backup(ProtobufCService *service,
                                            void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__upgrade(ProtobufCService *service,
                                         const Raftoral__UpgradeRequest *input,
@@ -9465,7 +9985,7 @@ void raftoral__cluster_service__upgrade(ProtobufCService *service,
                                         void *closure_data)
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

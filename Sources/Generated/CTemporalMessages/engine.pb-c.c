@@ -412,6 +412,339 @@ void   raftoral__engine__machine_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__namespace_record__data_entry__init
+                     (Raftoral__Engine__NamespaceRecord__DataEntry         *message)
+{
+  static const Raftoral__Engine__NamespaceRecord__DataEntry init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__DATA_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__engine__namespace_record__search_attributes_entry__init
+                     (Raftoral__Engine__NamespaceRecord__SearchAttributesEntry         *message)
+{
+  static const Raftoral__Engine__NamespaceRecord__SearchAttributesEntry init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__SEARCH_ATTRIBUTES_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__engine__namespace_record__init
+                     (Raftoral__Engine__NamespaceRecord         *message)
+{
+  static const Raftoral__Engine__NamespaceRecord init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__namespace_record__get_packed_size
+                     (const Raftoral__Engine__NamespaceRecord *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__namespace_record__pack
+                     (const Raftoral__Engine__NamespaceRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__namespace_record__pack_to_buffer
+                     (const Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__NamespaceRecord *
+       raftoral__engine__namespace_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__NamespaceRecord *)
+     protobuf_c_message_unpack (&raftoral__engine__namespace_record__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__namespace_record__free_unpacked
+                     (Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__register_namespace__init
+                     (Raftoral__Engine__RegisterNamespace         *message)
+{
+  static const Raftoral__Engine__RegisterNamespace init_value = RAFTORAL__ENGINE__REGISTER_NAMESPACE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__register_namespace__get_packed_size
+                     (const Raftoral__Engine__RegisterNamespace *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__register_namespace__pack
+                     (const Raftoral__Engine__RegisterNamespace *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__register_namespace__pack_to_buffer
+                     (const Raftoral__Engine__RegisterNamespace *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RegisterNamespace *
+       raftoral__engine__register_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RegisterNamespace *)
+     protobuf_c_message_unpack (&raftoral__engine__register_namespace__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__register_namespace__free_unpacked
+                     (Raftoral__Engine__RegisterNamespace *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__register_namespace__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__update_namespace__data_entry__init
+                     (Raftoral__Engine__UpdateNamespace__DataEntry         *message)
+{
+  static const Raftoral__Engine__UpdateNamespace__DataEntry init_value = RAFTORAL__ENGINE__UPDATE_NAMESPACE__DATA_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__engine__update_namespace__init
+                     (Raftoral__Engine__UpdateNamespace         *message)
+{
+  static const Raftoral__Engine__UpdateNamespace init_value = RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__update_namespace__get_packed_size
+                     (const Raftoral__Engine__UpdateNamespace *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__update_namespace__pack
+                     (const Raftoral__Engine__UpdateNamespace *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__update_namespace__pack_to_buffer
+                     (const Raftoral__Engine__UpdateNamespace *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__UpdateNamespace *
+       raftoral__engine__update_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__UpdateNamespace *)
+     protobuf_c_message_unpack (&raftoral__engine__update_namespace__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__update_namespace__free_unpacked
+                     (Raftoral__Engine__UpdateNamespace *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__delete_namespace__init
+                     (Raftoral__Engine__DeleteNamespace         *message)
+{
+  static const Raftoral__Engine__DeleteNamespace init_value = RAFTORAL__ENGINE__DELETE_NAMESPACE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__delete_namespace__get_packed_size
+                     (const Raftoral__Engine__DeleteNamespace *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__delete_namespace__pack
+                     (const Raftoral__Engine__DeleteNamespace *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__delete_namespace__pack_to_buffer
+                     (const Raftoral__Engine__DeleteNamespace *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DeleteNamespace *
+       raftoral__engine__delete_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DeleteNamespace *)
+     protobuf_c_message_unpack (&raftoral__engine__delete_namespace__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__delete_namespace__free_unpacked
+                     (Raftoral__Engine__DeleteNamespace *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__delete_namespace__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__delete_execution__init
+                     (Raftoral__Engine__DeleteExecution         *message)
+{
+  static const Raftoral__Engine__DeleteExecution init_value = RAFTORAL__ENGINE__DELETE_EXECUTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__delete_execution__get_packed_size
+                     (const Raftoral__Engine__DeleteExecution *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__delete_execution__pack
+                     (const Raftoral__Engine__DeleteExecution *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__delete_execution__pack_to_buffer
+                     (const Raftoral__Engine__DeleteExecution *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DeleteExecution *
+       raftoral__engine__delete_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DeleteExecution *)
+     protobuf_c_message_unpack (&raftoral__engine__delete_execution__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__delete_execution__free_unpacked
+                     (Raftoral__Engine__DeleteExecution *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__delete_execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__park_function__init
+                     (Raftoral__Engine__ParkFunction         *message)
+{
+  static const Raftoral__Engine__ParkFunction init_value = RAFTORAL__ENGINE__PARK_FUNCTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__park_function__get_packed_size
+                     (const Raftoral__Engine__ParkFunction *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__park_function__pack
+                     (const Raftoral__Engine__ParkFunction *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__park_function__pack_to_buffer
+                     (const Raftoral__Engine__ParkFunction *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ParkFunction *
+       raftoral__engine__park_function__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ParkFunction *)
+     protobuf_c_message_unpack (&raftoral__engine__park_function__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__park_function__free_unpacked
+                     (Raftoral__Engine__ParkFunction *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__list_position__init
+                     (Raftoral__Engine__ListPosition         *message)
+{
+  static const Raftoral__Engine__ListPosition init_value = RAFTORAL__ENGINE__LIST_POSITION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__list_position__get_packed_size
+                     (const Raftoral__Engine__ListPosition *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__list_position__pack
+                     (const Raftoral__Engine__ListPosition *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__list_position__pack_to_buffer
+                     (const Raftoral__Engine__ListPosition *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ListPosition *
+       raftoral__engine__list_position__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ListPosition *)
+     protobuf_c_message_unpack (&raftoral__engine__list_position__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__list_position__free_unpacked
+                     (Raftoral__Engine__ListPosition *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__list_position__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__update_execution__init
                      (Raftoral__Engine__UpdateExecution         *message)
 {
@@ -2218,7 +2551,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[31] =
 {
   {
     "start",
@@ -2532,6 +2865,66 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "register_namespace",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, register_namespace),
+    &raftoral__engine__register_namespace__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_namespace",
+    28,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, update_namespace),
+    &raftoral__engine__update_namespace__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_namespace",
+    29,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_namespace),
+    &raftoral__engine__delete_namespace__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_),
+    &raftoral__engine__delete_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "park",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, park),
+    &raftoral__engine__park_function__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -2540,12 +2933,16 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   25,   /* field[25] = announce_query */
   2,   /* field[2] = cancel */
   6,   /* field[6] = complete_workflow_task */
+  29,   /* field[29] = delete */
+  28,   /* field[28] = delete_namespace */
   10,   /* field[10] = end_activity */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
+  30,   /* field[30] = park */
   16,   /* field[16] = pause_activity */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
+  26,   /* field[26] = register_namespace */
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
   22,   /* field[22] = reset_piece */
@@ -2560,11 +2957,12 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   3,   /* field[3] = terminate */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
+  27,   /* field[27] = update_namespace */
 };
 static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 26 }
+  { 0, 31 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -2574,7 +2972,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  26,
+  31,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   1,  raftoral__engine__execution_command__number_ranges,
@@ -2928,7 +3326,7 @@ const ProtobufCMessageDescriptor raftoral__engine__adopt_functions__descriptor =
   (ProtobufCMessageInit) raftoral__engine__adopt_functions__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descriptors[6] =
 {
   {
     "known_index",
@@ -3002,21 +3400,8 @@ static const ProtobufCFieldDescriptor raftoral__engine__former_run__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "is_joined",
-    7,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BOOL,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__FormerRun, is_joined),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
-  6,   /* field[6] = is_joined */
   0,   /* field[0] = known_index */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run */
@@ -3027,7 +3412,7 @@ static const unsigned raftoral__engine__former_run__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__engine__former_run__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
 {
@@ -3037,7 +3422,7 @@ const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
   "Raftoral__Engine__FormerRun",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FormerRun),
-  7,
+  6,
   raftoral__engine__former_run__field_descriptors,
   raftoral__engine__former_run__field_indices_by_name,
   1,  raftoral__engine__former_run__number_ranges,
@@ -3146,7 +3531,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[3] =
 {
   {
     "level",
@@ -3161,12 +3546,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "early_eviction_milliseconds",
-    3,
+    "highest_namespace",
+    4,
     PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
+    PROTOBUF_C_TYPE_UINT32,
     0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__MachineState, early_eviction_milliseconds),
+    offsetof(Raftoral__Engine__MachineState, highest_namespace),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newest_forgotten",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, newest_forgotten),
     NULL,
     NULL,
     0,             /* flags */
@@ -3174,14 +3571,15 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
   },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
-  1,   /* field[1] = early_eviction_milliseconds */
+  1,   /* field[1] = highest_namespace */
   0,   /* field[0] = level */
+  2,   /* field[2] = newest_forgotten */
 };
 static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 3, 1 },
-  { 0, 2 }
+  { 4, 1 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -3191,11 +3589,651 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  2,
+  3,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
   2,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__data_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__DataEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__DataEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__namespace_record__data_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__namespace_record__data_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.NamespaceRecord.DataEntry",
+  "DataEntry",
+  "Raftoral__Engine__NamespaceRecord__DataEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__NamespaceRecord__DataEntry),
+  2,
+  raftoral__engine__namespace_record__data_entry__field_descriptors,
+  raftoral__engine__namespace_record__data_entry__field_indices_by_name,
+  1,  raftoral__engine__namespace_record__data_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__namespace_record__data_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__search_attributes_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__SearchAttributesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__SearchAttributesEntry, value),
+    &temporal__api__enums__v1__indexed_value_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__namespace_record__search_attributes_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__namespace_record__search_attributes_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.NamespaceRecord.SearchAttributesEntry",
+  "SearchAttributesEntry",
+  "Raftoral__Engine__NamespaceRecord__SearchAttributesEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__NamespaceRecord__SearchAttributesEntry),
+  2,
+  raftoral__engine__namespace_record__search_attributes_entry__field_descriptors,
+  raftoral__engine__namespace_record__search_attributes_entry__field_indices_by_name,
+  1,  raftoral__engine__namespace_record__search_attributes_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__namespace_record__search_attributes_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[10] =
+{
+  {
+    "number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deprecated",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, deprecated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "description",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, description),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_email",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, owner_email),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_data),
+    offsetof(Raftoral__Engine__NamespaceRecord, data),
+    &raftoral__engine__namespace_record__data_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_milliseconds",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, retention_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expired_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, expired_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_search_attributes),
+    offsetof(Raftoral__Engine__NamespaceRecord, search_attributes),
+    &raftoral__engine__namespace_record__search_attributes_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
+  6,   /* field[6] = data */
+  3,   /* field[3] = deprecated */
+  4,   /* field[4] = description */
+  8,   /* field[8] = expired_milliseconds */
+  2,   /* field[2] = id */
+  1,   /* field[1] = name */
+  0,   /* field[0] = number */
+  5,   /* field[5] = owner_email */
+  7,   /* field[7] = retention_milliseconds */
+  9,   /* field[9] = search_attributes */
+};
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.NamespaceRecord",
+  "NamespaceRecord",
+  "Raftoral__Engine__NamespaceRecord",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__NamespaceRecord),
+  10,
+  raftoral__engine__namespace_record__field_descriptors,
+  raftoral__engine__namespace_record__field_indices_by_name,
+  1,  raftoral__engine__namespace_record__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[1] =
+{
+  {
+    "record",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RegisterNamespace, record),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__register_namespace__field_indices_by_name[] = {
+  0,   /* field[0] = record */
+};
+static const ProtobufCIntRange raftoral__engine__register_namespace__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RegisterNamespace",
+  "RegisterNamespace",
+  "Raftoral__Engine__RegisterNamespace",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RegisterNamespace),
+  1,
+  raftoral__engine__register_namespace__field_descriptors,
+  raftoral__engine__register_namespace__field_indices_by_name,
+  1,  raftoral__engine__register_namespace__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__register_namespace__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__data_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace__DataEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace__DataEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__update_namespace__data_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__update_namespace__data_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.UpdateNamespace.DataEntry",
+  "DataEntry",
+  "Raftoral__Engine__UpdateNamespace__DataEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__UpdateNamespace__DataEntry),
+  2,
+  raftoral__engine__update_namespace__data_entry__field_descriptors,
+  raftoral__engine__update_namespace__data_entry__field_indices_by_name,
+  1,  raftoral__engine__update_namespace__data_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__update_namespace__data_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_descriptors[5] =
+{
+  {
+    "description",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, description),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_email",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, owner_email),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__UpdateNamespace, n_data),
+    offsetof(Raftoral__Engine__UpdateNamespace, data),
+    &raftoral__engine__update_namespace__data_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, retention_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deprecates",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, deprecates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__update_namespace__field_indices_by_name[] = {
+  2,   /* field[2] = data */
+  4,   /* field[4] = deprecates */
+  0,   /* field[0] = description */
+  1,   /* field[1] = owner_email */
+  3,   /* field[3] = retention_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__update_namespace__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.UpdateNamespace",
+  "UpdateNamespace",
+  "Raftoral__Engine__UpdateNamespace",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__UpdateNamespace),
+  5,
+  raftoral__engine__update_namespace__field_descriptors,
+  raftoral__engine__update_namespace__field_indices_by_name,
+  1,  raftoral__engine__update_namespace__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__update_namespace__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__delete_namespace__field_descriptors[1] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DeleteNamespace, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__delete_namespace__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+};
+static const ProtobufCIntRange raftoral__engine__delete_namespace__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__delete_namespace__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DeleteNamespace",
+  "DeleteNamespace",
+  "Raftoral__Engine__DeleteNamespace",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DeleteNamespace),
+  1,
+  raftoral__engine__delete_namespace__field_descriptors,
+  raftoral__engine__delete_namespace__field_indices_by_name,
+  1,  raftoral__engine__delete_namespace__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__delete_namespace__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__delete_execution__field_descriptors[1] =
+{
+  {
+    "execution",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DeleteExecution, execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__delete_execution__field_indices_by_name[] = {
+  0,   /* field[0] = execution */
+};
+static const ProtobufCIntRange raftoral__engine__delete_execution__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__delete_execution__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DeleteExecution",
+  "DeleteExecution",
+  "Raftoral__Engine__DeleteExecution",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DeleteExecution),
+  1,
+  raftoral__engine__delete_execution__field_descriptors,
+  raftoral__engine__delete_execution__field_indices_by_name,
+  1,  raftoral__engine__delete_execution__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__delete_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__park_function__field_descriptors[2] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParkFunction, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ParkFunction, event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__park_function__field_indices_by_name[] = {
+  1,   /* field[1] = event_count */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__park_function__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ParkFunction",
+  "ParkFunction",
+  "Raftoral__Engine__ParkFunction",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ParkFunction),
+  2,
+  raftoral__engine__park_function__field_descriptors,
+  raftoral__engine__park_function__field_indices_by_name,
+  1,  raftoral__engine__park_function__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__park_function__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__list_position__field_descriptors[4] =
+{
+  {
+    "first_page_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ListPosition, first_page_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_page_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ListPosition, first_page_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closed_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ListPosition, closed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ListPosition, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__list_position__field_indices_by_name[] = {
+  2,   /* field[2] = closed_milliseconds */
+  0,   /* field[0] = first_page_index */
+  1,   /* field[1] = first_page_milliseconds */
+  3,   /* field[3] = run */
+};
+static const ProtobufCIntRange raftoral__engine__list_position__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ListPosition",
+  "ListPosition",
+  "Raftoral__Engine__ListPosition",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ListPosition),
+  4,
+  raftoral__engine__list_position__field_descriptors,
+  raftoral__engine__list_position__field_indices_by_name,
+  1,  raftoral__engine__list_position__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__list_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__update_execution__field_descriptors[1] =
@@ -3236,7 +4274,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__update_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[5] =
 {
   {
     "run_id",
@@ -3286,9 +4324,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "next_run_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution, next_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
   2,   /* field[2] = forgotten */
+  4,   /* field[4] = next_run_id */
   3,   /* field[3] = piece_byte_count */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
@@ -3296,7 +4347,7 @@ static const unsigned raftoral__engine__reset_execution__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -3306,7 +4357,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  4,
+  5,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
   1,  raftoral__engine__reset_execution__number_ranges,
@@ -4167,7 +5218,7 @@ const ProtobufCMessageDescriptor raftoral__engine__fail_workflow_task__descripto
   (ProtobufCMessageInit) raftoral__engine__fail_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[6] =
 {
   {
     "run",
@@ -4229,6 +5280,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "task_queue",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartActivity, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -4236,11 +5299,12 @@ static const unsigned raftoral__engine__start_activity__field_indices_by_name[] 
   4,   /* field[4] = request_id */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
+  5,   /* field[5] = task_queue */
 };
 static const ProtobufCIntRange raftoral__engine__start_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
 {
@@ -4250,7 +5314,7 @@ const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
   "Raftoral__Engine__StartActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartActivity),
-  5,
+  6,
   raftoral__engine__start_activity__field_descriptors,
   raftoral__engine__start_activity__field_indices_by_name,
   1,  raftoral__engine__start_activity__number_ranges,
@@ -5189,30 +6253,6 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "overdraft_byte_count",
-    39,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__ExecutionState, overdraft_byte_count),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "overdraft_milliseconds",
-    40,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_INT64,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__ExecutionState, overdraft_milliseconds),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "attached_requests",
     41,
     PROTOBUF_C_LABEL_REPEATED,
@@ -5260,11 +6300,35 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "namespace",
+    45,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deleted",
+    46,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, deleted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
-  41,   /* field[41] = abandoned_activities */
+  39,   /* field[39] = abandoned_activities */
   10,   /* field[10] = activities */
-  40,   /* field[40] = attached_requests */
+  38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
   14,   /* field[14] = cancel_requested */
@@ -5272,6 +6336,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   22,   /* field[22] = children */
   5,   /* field[5] = closed_index */
   4,   /* field[4] = closed_milliseconds */
+  43,   /* field[43] = deleted */
   29,   /* field[29] = event_count */
   28,   /* field[28] = execution_milliseconds */
   16,   /* field[16] = expires_milliseconds */
@@ -5281,20 +6346,19 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   30,   /* field[30] = history_byte_count */
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
+  42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
-  38,   /* field[38] = overdraft_byte_count */
-  39,   /* field[39] = overdraft_milliseconds */
   20,   /* field[20] = parent */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
-  42,   /* field[42] = reset_points */
+  40,   /* field[40] = reset_points */
   27,   /* field[27] = reset_request_id */
   26,   /* field[26] = reset_run */
-  43,   /* field[43] = reset_run_id */
+  41,   /* field[41] = reset_run_id */
   21,   /* field[21] = root */
   0,   /* field[0] = run_id */
   32,   /* field[32] = signal_milliseconds */
@@ -5307,9 +6371,10 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
+  { 41, 38 },
   { 0, 44 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
@@ -5323,7 +6388,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   44,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  1,  raftoral__engine__execution_state__number_ranges,
+  2,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5378,7 +6443,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[8] =
 {
   {
     "version",
@@ -5464,11 +6529,24 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "parked_event_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, parked_event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
+  7,   /* field[7] = parked_event_count */
   4,   /* field[4] = stalled */
   6,   /* field[6] = timeout_reason */
   5,   /* field[5] = trace */
@@ -5477,7 +6555,7 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -5487,7 +6565,7 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  7,
+  8,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
   1,  raftoral__engine__function_state__number_ranges,

@@ -1301,3 +1301,33 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__resource_exhausted_scope
   temporal__api__enums__v1__resource_exhausted_scope__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__replication_state__enum_values_by_number[3] =
+{
+  { "REPLICATION_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_UNSPECIFIED", 0 },
+  { "REPLICATION_STATE_NORMAL", "TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_NORMAL", 1 },
+  { "REPLICATION_STATE_HANDOVER", "TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_HANDOVER", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__replication_state__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__replication_state__enum_values_by_name[3] =
+{
+  { "REPLICATION_STATE_HANDOVER", 2 },
+  { "REPLICATION_STATE_NORMAL", 1 },
+  { "REPLICATION_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__replication_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ReplicationState",
+  "ReplicationState",
+  "Temporal__Api__Enums__V1__ReplicationState",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__replication_state__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__replication_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__replication_state__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

@@ -142,6 +142,51 @@ void   temporal__api__errordetails__v1__namespace_not_found_failure__free_unpack
   assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_not_found_failure__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__errordetails__v1__namespace_invalid_state_failure__init
+                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure         *message)
+{
+  static const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__NAMESPACE_INVALID_STATE_FAILURE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *
+       temporal__api__errordetails__v1__namespace_invalid_state_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *)
+     protobuf_c_message_unpack (&temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__errordetails__v1__namespace_invalid_state_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__init
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus         *message)
 {
@@ -376,6 +421,57 @@ const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_not_
   temporal__api__errordetails__v1__namespace_not_found_failure__field_indices_by_name,
   1,  temporal__api__errordetails__v1__namespace_not_found_failure__number_ranges,
   (ProtobufCMessageInit) temporal__api__errordetails__v1__namespace_not_found_failure__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__namespace_invalid_state_failure__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure, state),
+    &temporal__api__enums__v1__namespace_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__errordetails__v1__namespace_invalid_state_failure__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange temporal__api__errordetails__v1__namespace_invalid_state_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.errordetails.v1.NamespaceInvalidStateFailure",
+  "NamespaceInvalidStateFailure",
+  "Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure",
+  "temporal.api.errordetails.v1",
+  sizeof(Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure),
+  2,
+  temporal__api__errordetails__v1__namespace_invalid_state_failure__field_descriptors,
+  temporal__api__errordetails__v1__namespace_invalid_state_failure__field_indices_by_name,
+  1,  temporal__api__errordetails__v1__namespace_invalid_state_failure__number_ranges,
+  (ProtobufCMessageInit) temporal__api__errordetails__v1__namespace_invalid_state_failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__field_descriptors[3] =

@@ -19,6 +19,12 @@ void   temporal__api__namespace__v1__namespace_info__limits__init
   static const Temporal__Api__Namespace__V1__NamespaceInfo__Limits init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__LIMITS__INIT;
   *message = init_value;
 }
+void   temporal__api__namespace__v1__namespace_info__data_entry__init
+                     (Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry         *message)
+{
+  static const Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry init_value = TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__DATA_ENTRY__INIT;
+  *message = init_value;
+}
 void   temporal__api__namespace__v1__namespace_info__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo         *message)
 {
@@ -107,6 +113,57 @@ void   temporal__api__namespace__v1__namespace_config__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &temporal__api__namespace__v1__namespace_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__namespace__v1__update_namespace_info__data_entry__init
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry         *message)
+{
+  static const Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry init_value = TEMPORAL__API__NAMESPACE__V1__UPDATE_NAMESPACE_INFO__DATA_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__namespace__v1__update_namespace_info__init
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo         *message)
+{
+  static const Temporal__Api__Namespace__V1__UpdateNamespaceInfo init_value = TEMPORAL__API__NAMESPACE__V1__UPDATE_NAMESPACE_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__namespace__v1__update_namespace_info__get_packed_size
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__namespace__v1__update_namespace_info__pack
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__namespace__v1__update_namespace_info__pack_to_buffer
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Namespace__V1__UpdateNamespaceInfo *
+       temporal__api__namespace__v1__update_namespace_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *)
+     protobuf_c_message_unpack (&temporal__api__namespace__v1__update_namespace_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[5] =
@@ -251,7 +308,58 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__l
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__limits__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__data_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__namespace__v1__namespace_info__data_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__data_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__data_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.namespace.v1.NamespaceInfo.DataEntry",
+  "DataEntry",
+  "Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry",
+  "temporal.api.namespace.v1",
+  sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry),
+  2,
+  temporal__api__namespace__v1__namespace_info__data_entry__field_descriptors,
+  temporal__api__namespace__v1__namespace_info__data_entry__field_indices_by_name,
+  1,  temporal__api__namespace__v1__namespace_info__data_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__data_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[8] =
 {
   {
     "name",
@@ -286,6 +394,30 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, description),
     NULL,
     &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_email",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, owner_email),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, n_data),
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, data),
+    &temporal__api__namespace__v1__namespace_info__data_entry__descriptor,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
@@ -327,18 +459,19 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
   },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__field_indices_by_name[] = {
-  4,   /* field[4] = capabilities */
+  6,   /* field[6] = capabilities */
+  4,   /* field[4] = data */
   2,   /* field[2] = description */
-  3,   /* field[3] = id */
-  5,   /* field[5] = limits */
+  5,   /* field[5] = id */
+  7,   /* field[7] = limits */
   0,   /* field[0] = name */
+  3,   /* field[3] = owner_email */
   1,   /* field[1] = state */
 };
-static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 6, 3 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__descriptor =
 {
@@ -348,10 +481,10 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   "Temporal__Api__Namespace__V1__NamespaceInfo",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo),
-  6,
+  8,
   temporal__api__namespace__v1__namespace_info__field_descriptors,
   temporal__api__namespace__v1__namespace_info__field_indices_by_name,
-  2,  temporal__api__namespace__v1__namespace_info__number_ranges,
+  1,  temporal__api__namespace__v1__namespace_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -431,5 +564,133 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config_
   temporal__api__namespace__v1__namespace_config__field_indices_by_name,
   2,  temporal__api__namespace__v1__namespace_config__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__update_namespace_info__data_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__namespace__v1__update_namespace_info__data_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__namespace__v1__update_namespace_info__data_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__namespace__v1__update_namespace_info__data_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.namespace.v1.UpdateNamespaceInfo.DataEntry",
+  "DataEntry",
+  "Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry",
+  "temporal.api.namespace.v1",
+  sizeof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry),
+  2,
+  temporal__api__namespace__v1__update_namespace_info__data_entry__field_descriptors,
+  temporal__api__namespace__v1__update_namespace_info__data_entry__field_indices_by_name,
+  1,  temporal__api__namespace__v1__update_namespace_info__data_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__namespace__v1__update_namespace_info__data_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__update_namespace_info__field_descriptors[4] =
+{
+  {
+    "description",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo, description),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_email",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo, owner_email),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo, n_data),
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo, data),
+    &temporal__api__namespace__v1__update_namespace_info__data_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo, state),
+    &temporal__api__enums__v1__namespace_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__namespace__v1__update_namespace_info__field_indices_by_name[] = {
+  2,   /* field[2] = data */
+  0,   /* field[0] = description */
+  1,   /* field[1] = owner_email */
+  3,   /* field[3] = state */
+};
+static const ProtobufCIntRange temporal__api__namespace__v1__update_namespace_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__namespace__v1__update_namespace_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.namespace.v1.UpdateNamespaceInfo",
+  "UpdateNamespaceInfo",
+  "Temporal__Api__Namespace__V1__UpdateNamespaceInfo",
+  "temporal.api.namespace.v1",
+  sizeof(Temporal__Api__Namespace__V1__UpdateNamespaceInfo),
+  4,
+  temporal__api__namespace__v1__update_namespace_info__field_descriptors,
+  temporal__api__namespace__v1__update_namespace_info__field_indices_by_name,
+  1,  temporal__api__namespace__v1__update_namespace_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__namespace__v1__update_namespace_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -301,6 +301,96 @@ void   temporal__api__operatorservice__v1__remove_search_attributes_response__fr
   assert(message->base.descriptor == &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__operatorservice__v1__delete_namespace_request__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_request__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *
+       temporal__api__operatorservice__v1__delete_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_namespace_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__delete_namespace_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__delete_namespace_response__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_response__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__delete_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
+       temporal__api__operatorservice__v1__delete_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_namespace_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_search_attributes_request__field_descriptors[1] =
 {
   {
@@ -745,16 +835,107 @@ const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__remove_sear
   (ProtobufCMessageInit) temporal__api__operatorservice__v1__remove_search_attributes_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__delete_namespace_request__field_descriptors[2] =
 {
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest, namespace_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__delete_namespace_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = namespace_id */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__delete_namespace_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.DeleteNamespaceRequest",
+  "DeleteNamespaceRequest",
+  "Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest),
+  2,
+  temporal__api__operatorservice__v1__delete_namespace_request__field_descriptors,
+  temporal__api__operatorservice__v1__delete_namespace_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__delete_namespace_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__delete_namespace_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__delete_namespace_response__field_descriptors[1] =
+{
+  {
+    "deleted_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse, deleted_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__delete_namespace_response__field_indices_by_name[] = {
+  0,   /* field[0] = deleted_namespace */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__delete_namespace_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.DeleteNamespaceResponse",
+  "DeleteNamespaceResponse",
+  "Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse),
+  1,
+  temporal__api__operatorservice__v1__delete_namespace_response__field_descriptors,
+  temporal__api__operatorservice__v1__delete_namespace_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__delete_namespace_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__delete_namespace_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[4] =
+{
+  { "DeleteNamespace", &temporal__api__operatorservice__v1__delete_namespace_request__descriptor, &temporal__api__operatorservice__v1__delete_namespace_response__descriptor },
   { "AddSearchAttributes", &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor },
   { "RemoveSearchAttributes", &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor },
   { "ListSearchAttributes", &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor },
 };
 const unsigned temporal__api__operatorservice__v1__operator_service__method_indices_by_name[] = {
-  0,        /* AddSearchAttributes */
-  2,        /* ListSearchAttributes */
-  1         /* RemoveSearchAttributes */
+  1,        /* AddSearchAttributes */
+  0,        /* DeleteNamespace */
+  3,        /* ListSearchAttributes */
+  2         /* RemoveSearchAttributes */
 };
 const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor =
 {
@@ -763,17 +944,25 @@ const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_se
   "OperatorService",
   "Temporal__Api__Operatorservice__V1__OperatorService",
   "temporal.api.operatorservice.v1",
-  3,
+  4,
   temporal__api__operatorservice__v1__operator_service__method_descriptors,
   temporal__api__operatorservice__v1__operator_service__method_indices_by_name
 };
+void temporal__api__operatorservice__v1__operator_service__delete_namespace(ProtobufCService *service,
+                                                                            const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
+                                                                            Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
+                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__operatorservice__v1__operator_service__add_search_attributes(ProtobufCService *service,
                                                                                  const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *input,
                                                                                  Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse_Closure closure,
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__remove_search_attributes(ProtobufCService *service,
                                                                                     const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *input,
@@ -781,7 +970,7 @@ void temporal__api__operatorservice__v1__operator_service__remove_search_attribu
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__list_search_attributes(ProtobufCService *service,
                                                                                   const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *input,
@@ -789,7 +978,7 @@ void temporal__api__operatorservice__v1__operator_service__list_search_attribute
                                                                                   void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
                                                                  Temporal__Api__Operatorservice__V1__OperatorService_ServiceDestroy destroy)

@@ -135,7 +135,7 @@ const ProtobufCMessageDescriptor temporal__api__replication__v1__cluster_replica
   (ProtobufCMessageInit) temporal__api__replication__v1__cluster_replication_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__replication__v1__namespace_replication_config__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__replication__v1__namespace_replication_config__field_descriptors[3] =
 {
   {
     "active_cluster_name",
@@ -161,15 +161,28 @@ static const ProtobufCFieldDescriptor temporal__api__replication__v1__namespace_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "state",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Replication__V1__NamespaceReplicationConfig, state),
+    &temporal__api__enums__v1__replication_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__replication__v1__namespace_replication_config__field_indices_by_name[] = {
   0,   /* field[0] = active_cluster_name */
   1,   /* field[1] = clusters */
+  2,   /* field[2] = state */
 };
 static const ProtobufCIntRange temporal__api__replication__v1__namespace_replication_config__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__replication__v1__namespace_replication_config__descriptor =
 {
@@ -179,7 +192,7 @@ const ProtobufCMessageDescriptor temporal__api__replication__v1__namespace_repli
   "Temporal__Api__Replication__V1__NamespaceReplicationConfig",
   "temporal.api.replication.v1",
   sizeof(Temporal__Api__Replication__V1__NamespaceReplicationConfig),
-  2,
+  3,
   temporal__api__replication__v1__namespace_replication_config__field_descriptors,
   temporal__api__replication__v1__namespace_replication_config__field_indices_by_name,
   1,  temporal__api__replication__v1__namespace_replication_config__number_ranges,

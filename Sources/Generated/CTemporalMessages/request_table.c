@@ -67,14 +67,23 @@ static const raftoral_message_type filter_StartTimeFilter;
 static const raftoral_message_type filter_StatusFilter;
 static const raftoral_message_type filter_WorkflowExecutionFilter;
 static const raftoral_message_type filter_WorkflowTypeFilter;
+static const raftoral_message_type namespace_BadBinaries;
+static const raftoral_message_type namespace_BadBinaries_BinariesEntry;
+static const raftoral_message_type namespace_BadBinaryInfo;
+static const raftoral_message_type namespace_NamespaceConfig;
 static const raftoral_message_type namespace_NamespaceFilter;
+static const raftoral_message_type namespace_UpdateNamespaceInfo;
+static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry;
+static const raftoral_message_type operatorservice_DeleteNamespaceRequest;
 static const raftoral_message_type operatorservice_ListSearchAttributesRequest;
 static const raftoral_message_type operatorservice_RemoveSearchAttributesRequest;
 static const raftoral_message_type protocol_Message;
 static const raftoral_message_type query_WorkflowQuery;
 static const raftoral_message_type query_WorkflowQueryResult;
+static const raftoral_message_type replication_ClusterReplicationConfig;
+static const raftoral_message_type replication_NamespaceReplicationConfig;
 static const raftoral_message_type sdk_EventGroupMarker;
 static const raftoral_message_type sdk_EventGroupMarker_InboundEvent;
 static const raftoral_message_type sdk_EventGroupMarker_InboundUpdate;
@@ -114,6 +123,8 @@ static const raftoral_message_type worker_WorkerSlotsInfo;
 static const raftoral_message_type workflow_OnConflictOptions;
 static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest;
+static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest;
 static const raftoral_message_type workflowservice_DescribeWorkerRequest;
@@ -140,6 +151,8 @@ static const raftoral_message_type workflowservice_QueryWorkflowRequest;
 static const raftoral_message_type workflowservice_RecordActivityTaskHeartbeatByIdRequest;
 static const raftoral_message_type workflowservice_RecordActivityTaskHeartbeatRequest;
 static const raftoral_message_type workflowservice_RecordWorkerHeartbeatRequest;
+static const raftoral_message_type workflowservice_RegisterNamespaceRequest;
+static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry;
 static const raftoral_message_type workflowservice_RequestCancelWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityRequest;
@@ -167,6 +180,7 @@ static const raftoral_message_type workflowservice_UnpauseActivityExecutionReque
 static const raftoral_message_type workflowservice_UnpauseActivityRequest;
 static const raftoral_message_type workflowservice_UpdateActivityExecutionOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateActivityOptionsRequest;
+static const raftoral_message_type workflowservice_UpdateNamespaceRequest;
 static const raftoral_message_type workflowservice_UpdateWorkflowExecutionRequest;
 
 static const raftoral_field_rule google_protobuf_DoubleValue_fields[2] = {
@@ -668,10 +682,53 @@ static const raftoral_field_rule filter_WorkflowTypeFilter_fields[2] = {
 };
 static const raftoral_message_type filter_WorkflowTypeFilter = {"temporal.api.filter.v1.WorkflowTypeFilter", filter_WorkflowTypeFilter_fields, 2};
 
+static const raftoral_field_rule namespace_BadBinaries_fields[2] = {
+    [1] = {.name = "binaries", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_BadBinaries_BinariesEntry, .is_repeated = true},
+};
+static const raftoral_message_type namespace_BadBinaries = {"temporal.api.namespace.v1.BadBinaries", namespace_BadBinaries_fields, 2};
+
+static const raftoral_field_rule namespace_BadBinaries_BinariesEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_BadBinaryInfo},
+};
+static const raftoral_message_type namespace_BadBinaries_BinariesEntry = {"temporal.api.namespace.v1.BadBinaries.BinariesEntry", namespace_BadBinaries_BinariesEntry_fields, 3};
+
+static const raftoral_field_rule namespace_BadBinaryInfo_fields[4] = {
+    [1] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operator", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "create_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+};
+static const raftoral_message_type namespace_BadBinaryInfo = {"temporal.api.namespace.v1.BadBinaryInfo", namespace_BadBinaryInfo_fields, 4};
+
+static const raftoral_field_rule namespace_NamespaceConfig_fields[8] = {
+    [1] = {.name = "workflow_execution_retention_ttl", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [2] = {.name = "bad_binaries", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_BadBinaries},
+    [3] = {.name = "history_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [5] = {.name = "visibility_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [6] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [7] = {.name = "custom_search_attribute_aliases", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "aliases of search attributes"},
+};
+static const raftoral_message_type namespace_NamespaceConfig = {"temporal.api.namespace.v1.NamespaceConfig", namespace_NamespaceConfig_fields, 8};
+
 static const raftoral_field_rule namespace_NamespaceFilter_fields[2] = {
     [1] = {.name = "include_deleted", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type namespace_NamespaceFilter = {"temporal.api.namespace.v1.NamespaceFilter", namespace_NamespaceFilter_fields, 2};
+
+static const raftoral_field_rule namespace_UpdateNamespaceInfo_fields[5] = {
+    [1] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "owner_email", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "data", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_UpdateNamespaceInfo_DataEntry, .is_repeated = true},
+    [4] = {.name = "state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type namespace_UpdateNamespaceInfo = {"temporal.api.namespace.v1.UpdateNamespaceInfo", namespace_UpdateNamespaceInfo_fields, 5};
+
+static const raftoral_field_rule namespace_UpdateNamespaceInfo_DataEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry = {"temporal.api.namespace.v1.UpdateNamespaceInfo.DataEntry", namespace_UpdateNamespaceInfo_DataEntry_fields, 3};
 
 static const raftoral_field_rule operatorservice_AddSearchAttributesRequest_fields[3] = {
     [1] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &operatorservice_AddSearchAttributesRequest_SearchAttributesEntry, .is_repeated = true, .count_max = 1000},
@@ -684,6 +741,13 @@ static const raftoral_field_rule operatorservice_AddSearchAttributesRequest_Sear
     [2] = {.name = "value", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry = {"temporal.api.operatorservice.v1.AddSearchAttributesRequest.SearchAttributesEntry", operatorservice_AddSearchAttributesRequest_SearchAttributesEntry_fields, 3};
+
+static const raftoral_field_rule operatorservice_DeleteNamespaceRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "namespace_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "namespace_delete_delay", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "delayed deletion of namespaces"},
+};
+static const raftoral_message_type operatorservice_DeleteNamespaceRequest = {"temporal.api.operatorservice.v1.DeleteNamespaceRequest", operatorservice_DeleteNamespaceRequest_fields, 4};
 
 static const raftoral_field_rule operatorservice_ListSearchAttributesRequest_fields[2] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -719,6 +783,19 @@ static const raftoral_field_rule query_WorkflowQueryResult_fields[5] = {
     [4] = {.name = "failure", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &failure_Failure},
 };
 static const raftoral_message_type query_WorkflowQueryResult = {"temporal.api.query.v1.WorkflowQueryResult", query_WorkflowQueryResult_fields, 5};
+
+static const raftoral_field_rule replication_ClusterReplicationConfig_fields[3] = {
+    [1] = {.name = "cluster_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "replication_ramp_duration", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+};
+static const raftoral_message_type replication_ClusterReplicationConfig = {"temporal.api.replication.v1.ClusterReplicationConfig", replication_ClusterReplicationConfig_fields, 3};
+
+static const raftoral_field_rule replication_NamespaceReplicationConfig_fields[4] = {
+    [1] = {.name = "active_cluster_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "clusters", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &replication_ClusterReplicationConfig, .is_repeated = true},
+    [3] = {.name = "state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type replication_NamespaceReplicationConfig = {"temporal.api.replication.v1.NamespaceReplicationConfig", replication_NamespaceReplicationConfig_fields, 4};
 
 static const raftoral_field_rule sdk_EventGroupMarker_fields[4] = {
     [1] = {.name = "label", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &sdk_EventGroupMarker_Label},
@@ -999,6 +1076,18 @@ static const raftoral_field_rule workflowservice_CountWorkflowExecutionsRequest_
 };
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.CountWorkflowExecutionsRequest", workflowservice_CountWorkflowExecutionsRequest_fields, 3};
 
+static const raftoral_field_rule workflowservice_DeleteWorkflowExecutionRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_execution", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution},
+};
+static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.DeleteWorkflowExecutionRequest", workflowservice_DeleteWorkflowExecutionRequest_fields, 3};
+
+static const raftoral_field_rule workflowservice_DeprecateNamespaceRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "security_token", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DeprecateNamespaceRequest = {"temporal.api.workflowservice.v1.DeprecateNamespaceRequest", workflowservice_DeprecateNamespaceRequest_fields, 3};
+
 static const raftoral_field_rule workflowservice_DescribeNamespaceRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1227,6 +1316,29 @@ static const raftoral_field_rule workflowservice_RecordWorkerHeartbeatRequest_fi
     [4] = {.name = "resource_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_RecordWorkerHeartbeatRequest = {"temporal.api.workflowservice.v1.RecordWorkerHeartbeatRequest", workflowservice_RecordWorkerHeartbeatRequest_fields, 5};
+
+static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_fields[14] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "owner_email", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "workflow_execution_retention_period", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [5] = {.name = "clusters", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &replication_ClusterReplicationConfig, .is_repeated = true},
+    [6] = {.name = "active_cluster_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "data", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_RegisterNamespaceRequest_DataEntry, .is_repeated = true},
+    [8] = {.name = "security_token", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [9] = {.name = "is_global_namespace", .form = RAFTORAL_FORM_VARINT, .limit = 0, .missing_feature = "replication between clusters"},
+    [10] = {.name = "history_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [11] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [12] = {.name = "visibility_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [13] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+};
+static const raftoral_message_type workflowservice_RegisterNamespaceRequest = {"temporal.api.workflowservice.v1.RegisterNamespaceRequest", workflowservice_RegisterNamespaceRequest_fields, 14};
+
+static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_DataEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry = {"temporal.api.workflowservice.v1.RegisterNamespaceRequest.DataEntry", workflowservice_RegisterNamespaceRequest_DataEntry_fields, 3};
 
 static const raftoral_field_rule workflowservice_RequestCancelWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1595,6 +1707,17 @@ static const raftoral_field_rule workflowservice_UpdateActivityOptionsRequest_fi
 };
 static const raftoral_message_type workflowservice_UpdateActivityOptionsRequest = {"temporal.api.workflowservice.v1.UpdateActivityOptionsRequest", workflowservice_UpdateActivityOptionsRequest_fields, 10};
 
+static const raftoral_field_rule workflowservice_UpdateNamespaceRequest_fields[8] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "update_info", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_UpdateNamespaceInfo},
+    [3] = {.name = "config", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_NamespaceConfig},
+    [4] = {.name = "replication_config", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &replication_NamespaceReplicationConfig},
+    [5] = {.name = "security_token", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "delete_bad_binary", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "lists of bad binaries"},
+    [7] = {.name = "promote_namespace", .form = RAFTORAL_FORM_VARINT, .limit = 0, .missing_feature = "replication between clusters"},
+};
+static const raftoral_message_type workflowservice_UpdateNamespaceRequest = {"temporal.api.workflowservice.v1.UpdateNamespaceRequest", workflowservice_UpdateNamespaceRequest_fields, 8};
+
 static const raftoral_field_rule workflowservice_UpdateWorkflowExecutionRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "workflow_execution", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution},
@@ -1616,17 +1739,17 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/AddOrUpdateRemoteCluster", NULL, "replication between clusters"},
     {"/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes", &operatorservice_AddSearchAttributesRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/CreateNexusEndpoint", NULL, "Nexus"},
-    {"/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace", NULL, "management of namespaces"},
+    {"/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace", &operatorservice_DeleteNamespaceRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/DeleteNexusEndpoint", NULL, "Nexus"},
-    {"/temporal.api.operatorservice.v1.OperatorService/DescribeNamespaceRestore", NULL, "management of namespaces"},
+    {"/temporal.api.operatorservice.v1.OperatorService/DescribeNamespaceRestore", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint", NULL, "Nexus"},
     {"/temporal.api.operatorservice.v1.OperatorService/ListClusters", NULL, "replication between clusters"},
     {"/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints", NULL, "Nexus"},
     {"/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes", &operatorservice_ListSearchAttributesRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/RemoveRemoteCluster", NULL, "replication between clusters"},
     {"/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes", &operatorservice_RemoveSearchAttributesRequest, NULL},
-    {"/temporal.api.operatorservice.v1.OperatorService/RestoreNamespace", NULL, "management of namespaces"},
-    {"/temporal.api.operatorservice.v1.OperatorService/SoftDeleteNamespace", NULL, "management of namespaces"},
+    {"/temporal.api.operatorservice.v1.OperatorService/RestoreNamespace", NULL, "restoring of deleted namespaces"},
+    {"/temporal.api.operatorservice.v1.OperatorService/SoftDeleteNamespace", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus"},
@@ -1642,9 +1765,9 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", NULL, "schedules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", NULL, "deletion of workflows"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", &workflowservice_DeleteWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowRule", NULL, "workflow rules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", NULL, "management of namespaces"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", &workflowservice_DeprecateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", NULL, "batch jobs"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
@@ -1699,7 +1822,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordActivityTaskHeartbeat", &workflowservice_RecordActivityTaskHeartbeatRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordActivityTaskHeartbeatById", &workflowservice_RecordActivityTaskHeartbeatByIdRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat", &workflowservice_RecordWorkerHeartbeatRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace", NULL, "management of namespaces"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace", &workflowservice_RegisterNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution", &workflowservice_RequestCancelWorkflowExecutionRequest, NULL},
@@ -1740,7 +1863,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseWorkflowExecution", NULL, "pausing of workflows"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityExecutionOptions", &workflowservice_UpdateActivityExecutionOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions", &workflowservice_UpdateActivityOptionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", NULL, "management of namespaces"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", &workflowservice_UpdateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule", NULL, "schedules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig", NULL, "settings of task queues"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerBuildIdCompatibility", NULL, "worker versioning"},

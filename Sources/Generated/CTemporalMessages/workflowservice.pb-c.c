@@ -379,6 +379,372 @@ void   temporal__api__workflowservice__v1__list_namespaces_response__free_unpack
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_namespaces_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__register_namespace_request__data_entry__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__DATA_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__register_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__register_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__register_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__register_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *
+       temporal__api__workflowservice__v1__register_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__register_namespace_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__register_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__register_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__register_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__register_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__register_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *
+       temporal__api__workflowservice__v1__register_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__register_namespace_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__register_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__register_namespace_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__update_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__update_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__update_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__update_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *
+       temporal__api__workflowservice__v1__update_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_namespace_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__update_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__update_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__update_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__update_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__update_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *
+       temporal__api__workflowservice__v1__update_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_namespace_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__update_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_namespace_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__deprecate_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *
+       temporal__api__workflowservice__v1__deprecate_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__deprecate_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__deprecate_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *
+       temporal__api__workflowservice__v1__deprecate_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__deprecate_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__delete_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__delete_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__delete_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__delete_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__delete_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__delete_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__start_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest         *message)
 {
@@ -5321,6 +5687,485 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_namesp
   temporal__api__workflowservice__v1__list_namespaces_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__list_namespaces_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_namespaces_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__register_namespace_request__data_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__register_namespace_request__data_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__register_namespace_request__data_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_request__data_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RegisterNamespaceRequest.DataEntry",
+  "DataEntry",
+  "Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry),
+  2,
+  temporal__api__workflowservice__v1__register_namespace_request__data_entry__field_descriptors,
+  temporal__api__workflowservice__v1__register_namespace_request__data_entry__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__register_namespace_request__data_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__register_namespace_request__data_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__register_namespace_request__field_descriptors[9] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "description",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, description),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_email",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, owner_email),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_execution_retention_period",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, workflow_execution_retention_period),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clusters",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, n_clusters),
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, clusters),
+    &temporal__api__replication__v1__cluster_replication_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "active_cluster_name",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, active_cluster_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "data",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, n_data),
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, data),
+    &temporal__api__workflowservice__v1__register_namespace_request__data_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history_archival_state",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, history_archival_state),
+    &temporal__api__enums__v1__archival_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "visibility_archival_state",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, visibility_archival_state),
+    &temporal__api__enums__v1__archival_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__register_namespace_request__field_indices_by_name[] = {
+  5,   /* field[5] = active_cluster_name */
+  4,   /* field[4] = clusters */
+  6,   /* field[6] = data */
+  1,   /* field[1] = description */
+  7,   /* field[7] = history_archival_state */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = owner_email */
+  8,   /* field[8] = visibility_archival_state */
+  3,   /* field[3] = workflow_execution_retention_period */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__register_namespace_request__number_ranges[3 + 1] =
+{
+  { 1, 0 },
+  { 10, 7 },
+  { 12, 8 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RegisterNamespaceRequest",
+  "RegisterNamespaceRequest",
+  "Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest),
+  9,
+  temporal__api__workflowservice__v1__register_namespace_request__field_descriptors,
+  temporal__api__workflowservice__v1__register_namespace_request__field_indices_by_name,
+  3,  temporal__api__workflowservice__v1__register_namespace_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__register_namespace_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__register_namespace_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__register_namespace_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__register_namespace_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RegisterNamespaceResponse",
+  "RegisterNamespaceResponse",
+  "Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse),
+  0,
+  temporal__api__workflowservice__v1__register_namespace_response__field_descriptors,
+  temporal__api__workflowservice__v1__register_namespace_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__register_namespace_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__register_namespace_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_namespace_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_info",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest, update_info),
+    &temporal__api__namespace__v1__update_namespace_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest, config),
+    &temporal__api__namespace__v1__namespace_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "replication_config",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest, replication_config),
+    &temporal__api__replication__v1__namespace_replication_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_namespace_request__field_indices_by_name[] = {
+  2,   /* field[2] = config */
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = replication_config */
+  1,   /* field[1] = update_info */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_namespace_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_namespace_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateNamespaceRequest",
+  "UpdateNamespaceRequest",
+  "Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest),
+  4,
+  temporal__api__workflowservice__v1__update_namespace_request__field_descriptors,
+  temporal__api__workflowservice__v1__update_namespace_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_namespace_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_namespace_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_namespace_response__field_descriptors[3] =
+{
+  {
+    "namespace_info",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse, namespace_info),
+    &temporal__api__namespace__v1__namespace_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse, config),
+    &temporal__api__namespace__v1__namespace_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "replication_config",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse, replication_config),
+    &temporal__api__replication__v1__namespace_replication_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_namespace_response__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  0,   /* field[0] = namespace_info */
+  2,   /* field[2] = replication_config */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_namespace_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_namespace_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateNamespaceResponse",
+  "UpdateNamespaceResponse",
+  "Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse),
+  3,
+  temporal__api__workflowservice__v1__update_namespace_response__field_descriptors,
+  temporal__api__workflowservice__v1__update_namespace_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_namespace_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_namespace_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__deprecate_namespace_request__field_descriptors[1] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__deprecate_namespace_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__deprecate_namespace_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DeprecateNamespaceRequest",
+  "DeprecateNamespaceRequest",
+  "Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest),
+  1,
+  temporal__api__workflowservice__v1__deprecate_namespace_request__field_descriptors,
+  temporal__api__workflowservice__v1__deprecate_namespace_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__deprecate_namespace_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__deprecate_namespace_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__deprecate_namespace_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__deprecate_namespace_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__deprecate_namespace_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DeprecateNamespaceResponse",
+  "DeprecateNamespaceResponse",
+  "Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse),
+  0,
+  temporal__api__workflowservice__v1__deprecate_namespace_response__field_descriptors,
+  temporal__api__workflowservice__v1__deprecate_namespace_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__deprecate_namespace_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__deprecate_namespace_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__delete_workflow_execution_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_execution",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest, workflow_execution),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__delete_workflow_execution_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = workflow_execution */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__delete_workflow_execution_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DeleteWorkflowExecutionRequest",
+  "DeleteWorkflowExecutionRequest",
+  "Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest),
+  2,
+  temporal__api__workflowservice__v1__delete_workflow_execution_request__field_descriptors,
+  temporal__api__workflowservice__v1__delete_workflow_execution_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__delete_workflow_execution_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__delete_workflow_execution_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__delete_workflow_execution_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__delete_workflow_execution_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__delete_workflow_execution_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DeleteWorkflowExecutionResponse",
+  "DeleteWorkflowExecutionResponse",
+  "Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse),
+  0,
+  temporal__api__workflowservice__v1__delete_workflow_execution_response__field_descriptors,
+  temporal__api__workflowservice__v1__delete_workflow_execution_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__delete_workflow_execution_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__delete_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[23] =
@@ -13332,7 +14177,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[51] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[55] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -13385,10 +14230,16 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UnpauseActivity", &temporal__api__workflowservice__v1__unpause_activity_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_response__descriptor },
   { "ResetActivity", &temporal__api__workflowservice__v1__reset_activity_request__descriptor, &temporal__api__workflowservice__v1__reset_activity_response__descriptor },
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
+  { "RegisterNamespace", &temporal__api__workflowservice__v1__register_namespace_request__descriptor, &temporal__api__workflowservice__v1__register_namespace_response__descriptor },
+  { "UpdateNamespace", &temporal__api__workflowservice__v1__update_namespace_request__descriptor, &temporal__api__workflowservice__v1__update_namespace_response__descriptor },
+  { "DeprecateNamespace", &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor, &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor },
+  { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
   46,        /* CountWorkers */
   28,        /* CountWorkflowExecutions */
+  54,        /* DeleteWorkflowExecution */
+  53,        /* DeprecateNamespace */
   2,        /* DescribeNamespace */
   37,        /* DescribeTaskQueue */
   34,        /* DescribeWorker */
@@ -13413,6 +14264,7 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
   32,        /* RecordWorkerHeartbeat */
+  51,        /* RegisterNamespace */
   20,        /* RequestCancelWorkflowExecution */
   49,        /* ResetActivity */
   44,        /* ResetActivityExecution */
@@ -13437,6 +14289,7 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   43,        /* UnpauseActivityExecution */
   45,        /* UpdateActivityExecutionOptions */
   50,        /* UpdateActivityOptions */
+  52,        /* UpdateNamespace */
   38         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
@@ -13446,7 +14299,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  51,
+  55,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -13857,6 +14710,38 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
+                                                                              const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
+                                                                              Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,
+                                                                              void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
+                                                                            const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
+                                                                            Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse_Closure closure,
+                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
+                                                                               const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
+                                                                               Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse_Closure closure,
+                                                                               void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse_Closure closure,
+                                                                                     void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

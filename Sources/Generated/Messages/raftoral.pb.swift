@@ -695,10 +695,13 @@ extension Command {
         public var command: [UInt8]
         /// Raftoral.engine.TaskOffer.
         public var offers: [[UInt8]]
+        /// Of the caller; empty: default. From protocol level 7 on.
+        public var namespace: String
 
-        public init(command: [UInt8] = [], offers: [[UInt8]] = []) {
+        public init(command: [UInt8] = [], offers: [[UInt8]] = [], namespace: String = "") {
             self.command = command
             self.offers = offers
+            self.namespace = namespace
         }
     }
 }
@@ -710,13 +713,15 @@ extension Command.Execution: ProtobufMapped {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             command: FieldReader.bytes(raw.pointee.command),
-            offers: try FieldReader.list(raw.pointee.n_offers, raw.pointee.offers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            offers: try FieldReader.list(raw.pointee.n_offers, raw.pointee.offers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ExecutionInput.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.command = writer.bytes(self.command)
         raw.pointee.n_offers = self.offers.count
         raw.pointee.offers = writer.list(self.offers) { element in writer.bytes(element) }
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -732,8 +737,10 @@ extension Command {
         public var requestID: String
         /// W3C trace context of the call; empty: none. From protocol level 2 on.
         public var trace: TraceContext?
+        /// Empty: default. From protocol level 7 on.
+        public var namespace: String
 
-        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil) {
+        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "") {
             self.workflowID = workflowID
             self.type = type
             self.version = version
@@ -742,6 +749,7 @@ extension Command {
             self.ownerIncarnation = ownerIncarnation
             self.requestID = requestID
             self.trace = trace
+            self.namespace = namespace
         }
     }
 }
@@ -759,7 +767,8 @@ extension Command.Start: ProtobufMapped {
             owner: try FieldReader.identifier(raw.pointee.owner_node_id, "raftoral.WorkflowStart.owner_node_id"),
             ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.WorkflowStart.owner_incarnation"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.WorkflowStart.request_id"),
-            trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.WorkflowStart.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.WorkflowStart.tracestate")))
+            trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.WorkflowStart.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.WorkflowStart.tracestate")),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.WorkflowStart.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -772,6 +781,7 @@ extension Command.Start: ProtobufMapped {
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.traceparent = writer.text((self.trace?.traceparent ?? ""))
         raw.pointee.tracestate = writer.text((self.trace?.tracestate ?? ""))
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1210,13 +1220,16 @@ public struct StartWorkflowRequest: WireMessage {
     public var input: Payload?
     /// The same request id gets the same answer. Empty: none.
     public var requestID: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload? = nil, requestID: String = "") {
+    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload? = nil, requestID: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.type = type
         self.version = version
         self.input = input
         self.requestID = requestID
+        self.namespace = namespace
     }
 }
 
@@ -1239,7 +1252,8 @@ extension StartWorkflowRequest: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.StartWorkflowRequest.workflow_type"),
             version: raw.pointee.version,
             input: try FieldReader.message(raw.pointee.input),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.StartWorkflowRequest.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.StartWorkflowRequest.request_id"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1248,6 +1262,7 @@ extension StartWorkflowRequest: ProtobufMessage {
         raw.pointee.version = self.version
         raw.pointee.input = writer.message(self.input)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1292,10 +1307,13 @@ public struct GetWorkflowResultRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the workflow id.
     public var runID: RunID?
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil) {
+    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
+        self.namespace = namespace
     }
 }
 
@@ -1315,12 +1333,14 @@ extension GetWorkflowResultRequest: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.GetWorkflowResultRequest.workflow_id"),
-            runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.GetWorkflowResultRequest.run_id"))
+            runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.GetWorkflowResultRequest.run_id"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowResultRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1372,11 +1392,14 @@ public struct DescribeWorkflowRequest: WireMessage {
     public var runID: RunID?
     /// Answer from this node's own state, without asking the leader.
     public var stale: Bool
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, stale: Bool = false) {
+    public init(workflowID: String = "", runID: RunID? = nil, stale: Bool = false, namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.stale = stale
+        self.namespace = namespace
     }
 }
 
@@ -1397,13 +1420,15 @@ extension DescribeWorkflowRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DescribeWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.DescribeWorkflowRequest.run_id"),
-            stale: raw.pointee.stale != 0)
+            stale: raw.pointee.stale != 0,
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DescribeWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
         raw.pointee.stale = self.stale ? 1 : 0
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1626,12 +1651,18 @@ public struct ListWorkflowsRequest: WireMessage {
     /// 0: 100; at most 1000.
     public var pageSize: UInt32
     public var pageToken: String
+    /// Empty: default.
+    public var namespace: String
+    /// A filter of Temporal's API. With one, the list has that API's order.
+    public var query: String
 
-    public init(type: String = "", status: WorkflowStatus? = nil, pageSize: UInt32 = 0, pageToken: String = "") {
+    public init(type: String = "", status: WorkflowStatus? = nil, pageSize: UInt32 = 0, pageToken: String = "", namespace: String = "", query: String = "") {
         self.type = type
         self.status = status
         self.pageSize = pageSize
         self.pageToken = pageToken
+        self.namespace = namespace
+        self.query = query
     }
 }
 
@@ -1653,7 +1684,9 @@ extension ListWorkflowsRequest: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.ListWorkflowsRequest.workflow_type"),
             status: try FieldReader.codeIfAny(raw.pointee.status.rawValue, "raftoral.ListWorkflowsRequest.status"),
             pageSize: raw.pointee.page_size,
-            pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ListWorkflowsRequest.page_token"))
+            pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ListWorkflowsRequest.page_token"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListWorkflowsRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.ListWorkflowsRequest.query"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1661,6 +1694,8 @@ extension ListWorkflowsRequest: ProtobufMessage {
         raw.pointee.status = .init(rawValue: FieldWriter.codeIfAny(self.status))
         raw.pointee.page_size = self.pageSize
         raw.pointee.page_token = writer.text(self.pageToken)
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.query = writer.text(self.query)
     }
 }
 
@@ -1709,11 +1744,14 @@ public struct TerminateWorkflowRequest: WireMessage {
     public var runID: RunID?
     /// What GetWorkflowResult and DescribeWorkflow say as the failure.
     public var reason: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.reason = reason
+        self.namespace = namespace
     }
 }
 
@@ -1734,13 +1772,15 @@ extension TerminateWorkflowRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.TerminateWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.TerminateWorkflowRequest.run_id"),
-            reason: try FieldReader.text(raw.pointee.reason, "raftoral.TerminateWorkflowRequest.reason"))
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.TerminateWorkflowRequest.reason"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.TerminateWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
         raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1782,6 +1822,73 @@ extension TerminateWorkflowResponse: ProtobufMessage {
 }
 
 /// Sends a signal to a run, which keeps it until it waits for one of this name.
+public struct DeleteWorkflowRequest: WireMessage {
+    public var workflowID: String
+    /// Empty: the newest run of the id. Name the run when the call may be repeated.
+    public var runID: RunID?
+    /// Empty: default.
+    public var namespace: String
+
+    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "") {
+        self.workflowID = workflowID
+        self.runID = runID
+        self.namespace = namespace
+    }
+}
+
+extension DeleteWorkflowRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__DeleteWorkflowRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__delete_workflow_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeleteWorkflowRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__delete_workflow_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DeleteWorkflowRequest.workflow_id"),
+            runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.DeleteWorkflowRequest.run_id"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeleteWorkflowRequest.namespace"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.runIfAny(self.runID)
+        raw.pointee.namespace_ = writer.text(self.namespace)
+    }
+}
+
+public struct DeleteWorkflowResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension DeleteWorkflowResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__DeleteWorkflowResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__delete_workflow_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.DeleteWorkflowResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__delete_workflow_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
 public struct SignalWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
@@ -1790,13 +1897,16 @@ public struct SignalWorkflowRequest: WireMessage {
     public var value: Payload?
     /// A repetition with the same id has no effect.
     public var requestID: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.value = value
         self.requestID = requestID
+        self.namespace = namespace
     }
 }
 
@@ -1819,7 +1929,8 @@ extension SignalWorkflowRequest: ProtobufMessage {
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.SignalWorkflowRequest.run_id"),
             name: try FieldReader.text(raw.pointee.name, "raftoral.SignalWorkflowRequest.name"),
             value: try FieldReader.message(raw.pointee.value),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SignalWorkflowRequest.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SignalWorkflowRequest.request_id"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SignalWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1828,6 +1939,7 @@ extension SignalWorkflowRequest: ProtobufMessage {
         raw.pointee.name = writer.text(self.name)
         raw.pointee.value = writer.message(self.value)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1863,11 +1975,14 @@ public struct CancelWorkflowRequest: WireMessage {
     /// Empty: the newest run of the id.
     public var runID: RunID?
     public var reason: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.reason = reason
+        self.namespace = namespace
     }
 }
 
@@ -1888,13 +2003,15 @@ extension CancelWorkflowRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.CancelWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.CancelWorkflowRequest.run_id"),
-            reason: try FieldReader.text(raw.pointee.reason, "raftoral.CancelWorkflowRequest.reason"))
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.CancelWorkflowRequest.reason"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CancelWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
         raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -1931,11 +2048,14 @@ public struct GetWorkflowProgressRequest: WireMessage {
     public var runID: RunID?
     /// The log_index of the last answer: waits for a newer report, or the end.
     public var afterLogIndex: LogIndex
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, afterLogIndex: LogIndex = 0) {
+    public init(workflowID: String = "", runID: RunID? = nil, afterLogIndex: LogIndex = 0, namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.afterLogIndex = afterLogIndex
+        self.namespace = namespace
     }
 }
 
@@ -1956,13 +2076,15 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.GetWorkflowProgressRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.GetWorkflowProgressRequest.run_id"),
-            afterLogIndex: try FieldReader.identifier(raw.pointee.after_log_index, "raftoral.GetWorkflowProgressRequest.after_log_index"))
+            afterLogIndex: try FieldReader.identifier(raw.pointee.after_log_index, "raftoral.GetWorkflowProgressRequest.after_log_index"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowProgressRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
         raw.pointee.after_log_index = self.afterLogIndex.rawValue
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -2018,11 +2140,14 @@ public struct QueryWorkflowRequest: WireMessage {
     /// Empty: the newest run of the id.
     public var runID: RunID?
     public var name: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
+        self.namespace = namespace
     }
 }
 
@@ -2043,13 +2168,15 @@ extension QueryWorkflowRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.QueryWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.QueryWorkflowRequest.run_id"),
-            name: try FieldReader.text(raw.pointee.name, "raftoral.QueryWorkflowRequest.name"))
+            name: try FieldReader.text(raw.pointee.name, "raftoral.QueryWorkflowRequest.name"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.QueryWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.runIfAny(self.runID)
         raw.pointee.name = writer.text(self.name)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -2095,13 +2222,16 @@ public struct UpdateWorkflowRequest: WireMessage {
     public var input: Payload?
     /// Names the update within the run.
     public var requestID: String
+    /// Empty: default.
+    public var namespace: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", input: Payload? = nil, requestID: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", input: Payload? = nil, requestID: String = "", namespace: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.input = input
         self.requestID = requestID
+        self.namespace = namespace
     }
 }
 
@@ -2124,7 +2254,8 @@ extension UpdateWorkflowRequest: ProtobufMessage {
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.UpdateWorkflowRequest.run_id"),
             name: try FieldReader.text(raw.pointee.name, "raftoral.UpdateWorkflowRequest.name"),
             input: try FieldReader.message(raw.pointee.input),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.UpdateWorkflowRequest.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.UpdateWorkflowRequest.request_id"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.UpdateWorkflowRequest.namespace"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2133,6 +2264,7 @@ extension UpdateWorkflowRequest: ProtobufMessage {
         raw.pointee.name = writer.text(self.name)
         raw.pointee.input = writer.message(self.input)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.namespace_ = writer.text(self.namespace)
     }
 }
 
@@ -3102,6 +3234,68 @@ extension BeginBackupResponse: ProtobufMessage {
 }
 
 /// Asks for the bytes of a backup from a place on.
+public struct GetBackupProgressRequest: WireMessage {
+    public init() {
+    }
+}
+
+extension GetBackupProgressRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__GetBackupProgressRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_backup_progress_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetBackupProgressRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_backup_progress_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+public struct GetBackupProgressResponse: WireMessage {
+    public var copiedByteCount: UInt64
+    /// Of the state store; 0: no backup is being made.
+    public var byteCount: UInt64
+
+    public init(copiedByteCount: UInt64 = 0, byteCount: UInt64 = 0) {
+        self.copiedByteCount = copiedByteCount
+        self.byteCount = byteCount
+    }
+}
+
+extension GetBackupProgressResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__GetBackupProgressResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_backup_progress_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetBackupProgressResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_backup_progress_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            copiedByteCount: raw.pointee.copied_byte_count,
+            byteCount: raw.pointee.byte_count)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.copied_byte_count = self.copiedByteCount
+        raw.pointee.byte_count = self.byteCount
+    }
+}
+
 public struct ReadBackupRequest: WireMessage {
     public var backupID: UInt64
     public var offset: UInt64
@@ -3287,56 +3481,73 @@ public enum WorkflowServicePath {
     public static let progress = "/raftoral.WorkflowService/GetWorkflowProgress"
     public static let query = "/raftoral.WorkflowService/QueryWorkflow"
     public static let update = "/raftoral.WorkflowService/UpdateWorkflow"
+    public static let delete = "/raftoral.WorkflowService/DeleteWorkflow"
 }
 
 extension StartWorkflowRequest: MethodRequest {
     package typealias Answer = StartWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.start }
+    package var requestedNamespace: String { namespace }
 }
 
 extension GetWorkflowResultRequest: MethodRequest {
     package typealias Answer = GetWorkflowResultResponse
     package static var methodPath: String { WorkflowServicePath.result }
+    package var requestedNamespace: String { namespace }
 }
 
 extension DescribeWorkflowRequest: MethodRequest {
     package typealias Answer = DescribeWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.describe }
+    package var requestedNamespace: String { namespace }
 }
 
 extension ListWorkflowsRequest: MethodRequest {
     package typealias Answer = ListWorkflowsResponse
     package static var methodPath: String { WorkflowServicePath.list }
+    package var requestedNamespace: String { namespace }
 }
 
 extension TerminateWorkflowRequest: MethodRequest {
     package typealias Answer = TerminateWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.terminate }
+    package var requestedNamespace: String { namespace }
 }
 
 extension SignalWorkflowRequest: MethodRequest {
     package typealias Answer = SignalWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.signal }
+    package var requestedNamespace: String { namespace }
 }
 
 extension CancelWorkflowRequest: MethodRequest {
     package typealias Answer = CancelWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.cancel }
+    package var requestedNamespace: String { namespace }
 }
 
 extension GetWorkflowProgressRequest: MethodRequest {
     package typealias Answer = GetWorkflowProgressResponse
     package static var methodPath: String { WorkflowServicePath.progress }
+    package var requestedNamespace: String { namespace }
 }
 
 extension QueryWorkflowRequest: MethodRequest {
     package typealias Answer = QueryWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.query }
+    package var requestedNamespace: String { namespace }
 }
 
 extension UpdateWorkflowRequest: MethodRequest {
     package typealias Answer = UpdateWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.update }
+    package var requestedNamespace: String { namespace }
+}
+
+extension DeleteWorkflowRequest: MethodRequest {
+    package typealias Answer = DeleteWorkflowResponse
+    package static var methodPath: String { WorkflowServicePath.delete }
+    package var requestedNamespace: String { namespace }
 }
 
 /// The paths of `raftoral.VariableService`.
@@ -3374,6 +3585,7 @@ public enum ClusterServicePath {
     public static let remove = "/raftoral.ClusterService/Remove"
     public static let transferLeader = "/raftoral.ClusterService/TransferLeader"
     public static let beginBackup = "/raftoral.ClusterService/BeginBackup"
+    public static let getBackupProgress = "/raftoral.ClusterService/GetBackupProgress"
     public static let readBackup = "/raftoral.ClusterService/ReadBackup"
     public static let endBackup = "/raftoral.ClusterService/EndBackup"
     public static let upgrade = "/raftoral.ClusterService/Upgrade"
@@ -3402,6 +3614,11 @@ extension TransferLeaderRequest: MethodRequest {
 extension BeginBackupRequest: MethodRequest {
     package typealias Answer = BeginBackupResponse
     package static var methodPath: String { ClusterServicePath.beginBackup }
+}
+
+extension GetBackupProgressRequest: MethodRequest {
+    package typealias Answer = GetBackupProgressResponse
+    package static var methodPath: String { ClusterServicePath.getBackupProgress }
 }
 
 extension ReadBackupRequest: MethodRequest {

@@ -67,6 +67,16 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case raiseLevel(ExecutionCommand.RaiseLevel)
     /// Likewise.
     case announceQuery(ExecutionCommand.AnnounceQuery)
+    /// Likewise.
+    case registerNamespace(ExecutionCommand.RegisterNamespace)
+    /// Likewise.
+    case updateNamespace(ExecutionCommand.UpdateNamespace)
+    /// Likewise.
+    case deleteNamespace(ExecutionCommand.DeleteNamespace)
+    /// Likewise.
+    case delete(ExecutionCommand.Delete)
+    /// Likewise.
+    case park(ExecutionCommand.Park)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -110,6 +120,11 @@ extension ExecutionCommand: ProtobufMessage {
         case 24: self = .resetStickyQueue(try FieldReader.present(raw.pointee.reset_sticky_queue, "raftoral.engine.ExecutionCommand.reset_sticky_queue"))
         case 25: self = .raiseLevel(try FieldReader.present(raw.pointee.raise_level, "raftoral.engine.ExecutionCommand.raise_level"))
         case 26: self = .announceQuery(try FieldReader.present(raw.pointee.announce_query, "raftoral.engine.ExecutionCommand.announce_query"))
+        case 27: self = .registerNamespace(try FieldReader.present(raw.pointee.register_namespace, "raftoral.engine.ExecutionCommand.register_namespace"))
+        case 28: self = .updateNamespace(try FieldReader.present(raw.pointee.update_namespace, "raftoral.engine.ExecutionCommand.update_namespace"))
+        case 29: self = .deleteNamespace(try FieldReader.present(raw.pointee.delete_namespace, "raftoral.engine.ExecutionCommand.delete_namespace"))
+        case 30: self = .delete(try FieldReader.present(raw.pointee.delete_, "raftoral.engine.ExecutionCommand.delete"))
+        case 31: self = .park(try FieldReader.present(raw.pointee.park, "raftoral.engine.ExecutionCommand.park"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -194,6 +209,21 @@ extension ExecutionCommand: ProtobufMessage {
         case .announceQuery(let value):
             raw.pointee.command_case.rawValue = 26
             raw.pointee.announce_query = writer.present(value)
+        case .registerNamespace(let value):
+            raw.pointee.command_case.rawValue = 27
+            raw.pointee.register_namespace = writer.present(value)
+        case .updateNamespace(let value):
+            raw.pointee.command_case.rawValue = 28
+            raw.pointee.update_namespace = writer.present(value)
+        case .deleteNamespace(let value):
+            raw.pointee.command_case.rawValue = 29
+            raw.pointee.delete_namespace = writer.present(value)
+        case .delete(let value):
+            raw.pointee.command_case.rawValue = 30
+            raw.pointee.delete_ = writer.present(value)
+        case .park(let value):
+            raw.pointee.command_case.rawValue = 31
+            raw.pointee.park = writer.present(value)
         }
     }
 }
@@ -386,7 +416,7 @@ extension ExecutionCommand.AdoptFunctions: ProtobufMapped {
     }
 }
 
-/// The last run of a workflow id that the machine has forgotten, as the state store of the proposer has it.
+/// Below protocol level 7: the last run of a workflow id that the machine has forgotten, as the state store of the proposer has it.
 public struct FormerRun: ComparedByEncoding {
     /// Of the newest entry for which this is true.
     public var knownIndex: LogIndex
@@ -397,17 +427,14 @@ public struct FormerRun: ComparedByEncoding {
     /// Of its start.
     public var requestID: String
     public var workflowID: String
-    /// The request has found this run, and not begun it.
-    public var isJoined: Bool
 
-    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "", workflowID: String = "", isJoined: Bool = false) {
+    public init(knownIndex: LogIndex = 0, run: LogIndex = 0, status: Temporal.WorkflowExecutionStatus = .unspecified, runID: String = "", requestID: String = "", workflowID: String = "") {
         self.knownIndex = knownIndex
         self.run = run
         self.status = status
         self.runID = runID
         self.requestID = requestID
         self.workflowID = workflowID
-        self.isJoined = isJoined
     }
 }
 
@@ -431,8 +458,7 @@ extension FormerRun: ProtobufMessage {
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.FormerRun.run_id"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.FormerRun.request_id"),
-            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"),
-            isJoined: raw.pointee.is_joined != 0)
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -442,7 +468,6 @@ extension FormerRun: ProtobufMessage {
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.is_joined = self.isJoined ? 1 : 0
     }
 }
 
@@ -505,15 +530,18 @@ extension ExecutionCommand.AnnounceQuery: ProtobufMapped {
     }
 }
 
-/// What the machine keeps besides its runs, from protocol level 7 on.
+/// What the machine keeps besides its runs, variables and namespaces.
 public struct MachineState: ComparedByEncoding {
     public var level: UInt32
-    /// Until then a client may repeat the start of a run that has left memory.
-    public var earlyEvictionMilliseconds: Int64
+    /// The number that was given last.
+    public var highestNamespace: UInt32
+    /// Below protocol level 7: the newest run that the machine has forgotten.
+    public var newestForgotten: LogIndex
 
-    public init(level: UInt32 = 0, earlyEvictionMilliseconds: Int64 = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0) {
         self.level = level
-        self.earlyEvictionMilliseconds = earlyEvictionMilliseconds
+        self.highestNamespace = highestNamespace
+        self.newestForgotten = newestForgotten
     }
 }
 
@@ -533,12 +561,283 @@ extension MachineState: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             level: raw.pointee.level,
-            earlyEvictionMilliseconds: raw.pointee.early_eviction_milliseconds)
+            highestNamespace: raw.pointee.highest_namespace,
+            newestForgotten: try FieldReader.identifier(raw.pointee.newest_forgotten, "raftoral.engine.MachineState.newest_forgotten"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.level = self.level
-        raw.pointee.early_eviction_milliseconds = self.earlyEvictionMilliseconds
+        raw.pointee.highest_namespace = self.highestNamespace
+        raw.pointee.newest_forgotten = self.newestForgotten.rawValue
+    }
+}
+
+public struct NamespaceRecord: ComparedByEncoding {
+    /// 0: the namespace `default`. Never given twice.
+    public var number: UInt32
+    public var name: String
+    /// Empty for `default`, which has the id of its cluster.
+    public var id: String
+    public var isDeprecated: Bool
+    public var description: String
+    public var ownerEmail: String
+    public var data: [String: String]
+    /// 0: ended runs stay.
+    public var retentionMilliseconds: Int64
+    /// Runs that ended before had expired when the retention was last changed.
+    public var expiredMilliseconds: Int64
+    public var searchAttributes: [String: Temporal.IndexedValueType]
+
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:]) {
+        self.number = number
+        self.name = name
+        self.id = id
+        self.isDeprecated = isDeprecated
+        self.description = description
+        self.ownerEmail = ownerEmail
+        self.data = data
+        self.retentionMilliseconds = retentionMilliseconds
+        self.expiredMilliseconds = expiredMilliseconds
+        self.searchAttributes = searchAttributes
+    }
+}
+
+extension NamespaceRecord: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__NamespaceRecord
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__namespace_record__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.NamespaceRecord" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__namespace_record__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            number: raw.pointee.number,
+            name: try FieldReader.text(raw.pointee.name, "raftoral.engine.NamespaceRecord.name"),
+            id: try FieldReader.text(raw.pointee.id, "raftoral.engine.NamespaceRecord.id"),
+            isDeprecated: raw.pointee.deprecated != 0,
+            description: try FieldReader.text(raw.pointee.description, "raftoral.engine.NamespaceRecord.description"),
+            ownerEmail: try FieldReader.text(raw.pointee.owner_email, "raftoral.engine.NamespaceRecord.owner_email"),
+            data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.NamespaceRecord.data")) },
+            retentionMilliseconds: raw.pointee.retention_milliseconds,
+            expiredMilliseconds: raw.pointee.expired_milliseconds,
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.number = self.number
+        raw.pointee.name = writer.text(self.name)
+        raw.pointee.id = writer.text(self.id)
+        raw.pointee.deprecated = self.isDeprecated ? 1 : 0
+        raw.pointee.description = writer.text(self.description)
+        raw.pointee.owner_email = writer.text(self.ownerEmail)
+        raw.pointee.n_data = self.data.count
+        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__namespace_record__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.retention_milliseconds = self.retentionMilliseconds
+        raw.pointee.expired_milliseconds = self.expiredMilliseconds
+        raw.pointee.n_search_attributes = self.searchAttributes.count
+        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__namespace_record__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    public struct RegisterNamespace: Equatable, Sendable {
+        /// Without a number.
+        public var record: NamespaceRecord
+
+        public init(record: NamespaceRecord) {
+            self.record = record
+        }
+    }
+}
+
+extension ExecutionCommand.RegisterNamespace: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__RegisterNamespace
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__register_namespace__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            record: try FieldReader.messageOrBlank(raw.pointee.record))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.record = writer.present(self.record)
+    }
+}
+
+extension ExecutionCommand {
+    /// Changes the namespace of the entry. What is empty stays as it is.
+    public struct UpdateNamespace: Equatable, Sendable {
+        public var description: String
+        public var ownerEmail: String
+        /// Is merged.
+        public var data: [String: String]
+        /// -1: ended runs stay.
+        public var retentionMilliseconds: Int64
+        public var deprecates: Bool
+
+        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false) {
+            self.description = description
+            self.ownerEmail = ownerEmail
+            self.data = data
+            self.retentionMilliseconds = retentionMilliseconds
+            self.deprecates = deprecates
+        }
+    }
+}
+
+extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__UpdateNamespace
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__update_namespace__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            description: try FieldReader.text(raw.pointee.description, "raftoral.engine.UpdateNamespace.description"),
+            ownerEmail: try FieldReader.text(raw.pointee.owner_email, "raftoral.engine.UpdateNamespace.owner_email"),
+            data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.UpdateNamespace.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.UpdateNamespace.data")) },
+            retentionMilliseconds: raw.pointee.retention_milliseconds,
+            deprecates: raw.pointee.deprecates != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.description = writer.text(self.description)
+        raw.pointee.owner_email = writer.text(self.ownerEmail)
+        raw.pointee.n_data = self.data.count
+        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__update_namespace__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.retention_milliseconds = self.retentionMilliseconds
+        raw.pointee.deprecates = self.deprecates ? 1 : 0
+    }
+}
+
+extension ExecutionCommand {
+    /// Removes the namespace of the entry, with all its runs.
+    public struct DeleteNamespace: Equatable, Sendable {
+        /// A namespace that has taken its name since stays.
+        public var id: String
+
+        public init(id: String = "") {
+            self.id = id
+        }
+    }
+}
+
+extension ExecutionCommand.DeleteNamespace: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DeleteNamespace
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__delete_namespace__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "raftoral.engine.DeleteNamespace.id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.id = writer.text(self.id)
+    }
+}
+
+extension ExecutionCommand {
+    /// Terminates the run unless it has ended, and removes it.
+    public struct Delete: Equatable, Sendable {
+        public var execution: Temporal.WorkflowExecution?
+
+        public init(execution: Temporal.WorkflowExecution? = nil) {
+            self.execution = execution
+        }
+    }
+}
+
+extension ExecutionCommand.Delete: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DeleteExecution
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__delete_execution__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            execution: try FieldReader.message(raw.pointee.execution))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.execution = writer.message(self.execution)
+    }
+}
+
+extension ExecutionCommand {
+    /// The function only waits. Until its history has more events, it needs no owner.
+    public struct Park: Equatable, Sendable {
+        public var run: LogIndex
+        public var eventCount: Int64
+
+        public init(run: LogIndex = 0, eventCount: Int64 = 0) {
+            self.run = run
+            self.eventCount = eventCount
+        }
+    }
+}
+
+extension ExecutionCommand.Park: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ParkFunction
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__park_function__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ParkFunction.run"),
+            eventCount: raw.pointee.event_count)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run = self.run.rawValue
+        raw.pointee.event_count = self.eventCount
+    }
+}
+
+/// Where a reader of a list is. The list has the order that the runs had when its first page was read.
+public struct ListPosition: ComparedByEncoding {
+    /// The applied index of that moment.
+    public var firstPageIndex: LogIndex
+    /// Runs that have ended since then did not end before this time.
+    public var firstPageMilliseconds: Int64
+    /// Of the last run that was listed, at that moment.
+    public var closedMilliseconds: Int64
+    public var run: LogIndex
+
+    public init(firstPageIndex: LogIndex = 0, firstPageMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, run: LogIndex = 0) {
+        self.firstPageIndex = firstPageIndex
+        self.firstPageMilliseconds = firstPageMilliseconds
+        self.closedMilliseconds = closedMilliseconds
+        self.run = run
+    }
+}
+
+extension ListPosition: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ListPosition
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__list_position__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ListPosition" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__list_position__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            firstPageIndex: try FieldReader.identifier(raw.pointee.first_page_index, "raftoral.engine.ListPosition.first_page_index"),
+            firstPageMilliseconds: raw.pointee.first_page_milliseconds,
+            closedMilliseconds: raw.pointee.closed_milliseconds,
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ListPosition.run"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.first_page_index = self.firstPageIndex.rawValue
+        raw.pointee.first_page_milliseconds = self.firstPageMilliseconds
+        raw.pointee.closed_milliseconds = self.closedMilliseconds
+        raw.pointee.run = self.run.rawValue
     }
 }
 
@@ -575,12 +874,15 @@ extension ExecutionCommand {
         public var forgotten: [ForgottenRun]
         /// Of the pieces that came before, with the runs that precede `forgotten`.
         public var pieceByteCount: UInt64
+        /// From protocol level 7 on, `forgotten` has the ended runs that continued the one to reset, and this is the run after them.
+        public var nextRunID: String
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0) {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "") {
             self.runID = runID
             self.request = request
             self.forgotten = forgotten
             self.pieceByteCount = pieceByteCount
+            self.nextRunID = nextRunID
         }
     }
 }
@@ -594,7 +896,8 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.ResetExecution.run_id"),
             request: try FieldReader.messageOrBlank(raw.pointee.request),
             forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") },
-            pieceByteCount: raw.pointee.piece_byte_count)
+            pieceByteCount: raw.pointee.piece_byte_count,
+            nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -603,6 +906,7 @@ extension ExecutionCommand.Reset: ProtobufMapped {
         raw.pointee.n_forgotten = self.forgotten.count
         raw.pointee.forgotten = writer.list(self.forgotten) { element in writer.present(element) }
         raw.pointee.piece_byte_count = self.pieceByteCount
+        raw.pointee.next_run_id = writer.text(self.nextRunID)
     }
 }
 
@@ -1120,13 +1424,16 @@ extension ExecutionCommand {
         public var attempt: Int32
         public var identity: String
         public var requestID: String
+        /// That the worker polls; from protocol level 7 on.
+        public var taskQueue: String
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "") {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "") {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
             self.identity = identity
             self.requestID = requestID
+            self.taskQueue = taskQueue
         }
     }
 }
@@ -1141,7 +1448,8 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
             scheduledEventID: raw.pointee.scheduled_event_id,
             attempt: raw.pointee.attempt,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StartActivity.identity"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartActivity.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartActivity.request_id"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.engine.StartActivity.task_queue"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1150,6 +1458,7 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
         raw.pointee.attempt = self.attempt
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
     }
 }
 
@@ -1455,10 +1764,6 @@ public struct ExecutionState: ComparedByEncoding {
     public var outboxMilliseconds: Int64
     /// For how long it has been put off the last time.
     public var outboxWaitMilliseconds: Int64
-    /// What the run has taken of a full cluster ….
-    public var overdraftByteCount: Int64
-    /// … since this time.
-    public var overdraftMilliseconds: Int64
     public var attachedRequests: [AttachedRequest]
     /// That were open when the run ended.
     public var abandonedActivities: [PendingActivity]
@@ -1466,8 +1771,12 @@ public struct ExecutionState: ComparedByEncoding {
     public var resetPoints: [Temporal.ResetPointInfo]
     /// Of `reset_run`.
     public var resetRunID: String
+    /// Its number.
+    public var namespace: UInt32
+    /// The run goes once it has delivered its messages.
+    public var isDeleted: Bool
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, overdraftByteCount: Int64 = 0, overdraftMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "") {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -1506,12 +1815,12 @@ public struct ExecutionState: ComparedByEncoding {
         self.queriedIndex = queriedIndex
         self.outboxMilliseconds = outboxMilliseconds
         self.outboxWaitMilliseconds = outboxWaitMilliseconds
-        self.overdraftByteCount = overdraftByteCount
-        self.overdraftMilliseconds = overdraftMilliseconds
         self.attachedRequests = attachedRequests
         self.abandonedActivities = abandonedActivities
         self.resetPoints = resetPoints
         self.resetRunID = resetRunID
+        self.namespace = namespace
+        self.isDeleted = isDeleted
     }
 }
 
@@ -1568,12 +1877,12 @@ extension ExecutionState: ProtobufMessage {
             queriedIndex: try FieldReader.identifier(raw.pointee.queried_index, "raftoral.engine.ExecutionState.queried_index"),
             outboxMilliseconds: raw.pointee.outbox_milliseconds,
             outboxWaitMilliseconds: raw.pointee.outbox_wait_milliseconds,
-            overdraftByteCount: raw.pointee.overdraft_byte_count,
-            overdraftMilliseconds: raw.pointee.overdraft_milliseconds,
             attachedRequests: try FieldReader.list(raw.pointee.n_attached_requests, raw.pointee.attached_requests) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.attached_requests") },
             abandonedActivities: try FieldReader.list(raw.pointee.n_abandoned_activities, raw.pointee.abandoned_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.abandoned_activities") },
             resetPoints: try FieldReader.list(raw.pointee.n_reset_points, raw.pointee.reset_points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.reset_points") },
-            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"))
+            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"),
+            namespace: raw.pointee.namespace_,
+            isDeleted: raw.pointee.deleted != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1623,8 +1932,6 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.queried_index = self.queriedIndex.rawValue
         raw.pointee.outbox_milliseconds = self.outboxMilliseconds
         raw.pointee.outbox_wait_milliseconds = self.outboxWaitMilliseconds
-        raw.pointee.overdraft_byte_count = self.overdraftByteCount
-        raw.pointee.overdraft_milliseconds = self.overdraftMilliseconds
         raw.pointee.n_attached_requests = self.attachedRequests.count
         raw.pointee.attached_requests = writer.list(self.attachedRequests) { element in writer.present(element) }
         raw.pointee.n_abandoned_activities = self.abandonedActivities.count
@@ -1632,6 +1939,8 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.n_reset_points = self.resetPoints.count
         raw.pointee.reset_points = writer.list(self.resetPoints) { element in writer.present(element) }
         raw.pointee.reset_run_id = writer.text(self.resetRunID)
+        raw.pointee.namespace_ = self.namespace
+        raw.pointee.deleted = self.isDeleted ? 1 : 0
     }
 }
 
@@ -1684,8 +1993,10 @@ public struct FunctionState: ComparedByEncoding {
     public var trace: String
     /// Of a run of release 0.1.0 that has timed out: its event has no text.
     public var timeoutReason: String
+    /// As long as the history has so many events, the function only waits.
+    public var parkedEventCount: Int64
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "") {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -1693,6 +2004,7 @@ public struct FunctionState: ComparedByEncoding {
         self.stalled = stalled
         self.trace = trace
         self.timeoutReason = timeoutReason
+        self.parkedEventCount = parkedEventCount
     }
 }
 
@@ -1717,7 +2029,8 @@ extension FunctionState: ProtobufMessage {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.engine.FunctionState.epoch"),
             stalled: try FieldReader.text(raw.pointee.stalled, "raftoral.engine.FunctionState.stalled"),
             trace: try FieldReader.text(raw.pointee.trace, "raftoral.engine.FunctionState.trace"),
-            timeoutReason: try FieldReader.text(raw.pointee.timeout_reason, "raftoral.engine.FunctionState.timeout_reason"))
+            timeoutReason: try FieldReader.text(raw.pointee.timeout_reason, "raftoral.engine.FunctionState.timeout_reason"),
+            parkedEventCount: raw.pointee.parked_event_count)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1728,6 +2041,7 @@ extension FunctionState: ProtobufMessage {
         raw.pointee.stalled = writer.text(self.stalled)
         raw.pointee.trace = writer.text(self.trace)
         raw.pointee.timeout_reason = writer.text(self.timeoutReason)
+        raw.pointee.parked_event_count = self.parkedEventCount
     }
 }
 

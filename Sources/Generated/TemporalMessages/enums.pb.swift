@@ -1385,3 +1385,31 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum ReplicationState: ProtobufEnum {
+        case unspecified
+        case normal
+        case handover
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .normal
+            case 2: self = .handover
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .normal: 1
+            case .handover: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

@@ -114,6 +114,43 @@ extension Temporal.NamespaceNotFoundFailure: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct NamespaceInvalidStateFailure: ComparedByEncoding {
+        public var namespace: String
+        public var state: Temporal.NamespaceState
+
+        public init(namespace: String = "", state: Temporal.NamespaceState = .unspecified) {
+            self.namespace = namespace
+            self.state = state
+        }
+    }
+}
+
+extension Temporal.NamespaceInvalidStateFailure: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__errordetails__v1__namespace_invalid_state_failure__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.errordetails.v1.NamespaceInvalidStateFailure" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__errordetails__v1__namespace_invalid_state_failure__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.errordetails.v1.NamespaceInvalidStateFailure.namespace"),
+            state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+    }
+}
+
+extension Temporal {
     public struct MultiOperationExecutionFailure: ComparedByEncoding {
         public var statuses: [Temporal.MultiOperationExecutionFailure.OperationStatus]
 

@@ -11,14 +11,18 @@ extension Temporal {
         public var name: String
         public var state: Temporal.NamespaceState
         public var description: String
+        public var ownerEmail: String
+        public var data: [String: String]
         public var id: String
         public var capabilities: Temporal.NamespaceInfo.Capabilities?
         public var limits: Temporal.NamespaceInfo.Limits?
 
-        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil) {
+        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", ownerEmail: String = "", data: [String: String] = [:], id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil) {
             self.name = name
             self.state = state
             self.description = description
+            self.ownerEmail = ownerEmail
+            self.data = data
             self.id = id
             self.capabilities = capabilities
             self.limits = limits
@@ -44,6 +48,8 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.namespace.v1.NamespaceInfo.name"),
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
             description: try FieldReader.text(raw.pointee.description, "temporal.api.namespace.v1.NamespaceInfo.description"),
+            ownerEmail: try FieldReader.text(raw.pointee.owner_email, "temporal.api.namespace.v1.NamespaceInfo.owner_email"),
+            data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.namespace.v1.NamespaceInfo.data"), try FieldReader.text(entry.pointee.value, "temporal.api.namespace.v1.NamespaceInfo.data")) },
             id: try FieldReader.text(raw.pointee.id, "temporal.api.namespace.v1.NamespaceInfo.id"),
             capabilities: try FieldReader.message(raw.pointee.capabilities),
             limits: try FieldReader.message(raw.pointee.limits))
@@ -53,6 +59,9 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
         raw.pointee.name = writer.text(self.name)
         raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
         raw.pointee.description = writer.text(self.description)
+        raw.pointee.owner_email = writer.text(self.ownerEmail)
+        raw.pointee.n_data = self.data.count
+        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__namespace__v1__namespace_info__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
         raw.pointee.id = writer.text(self.id)
         raw.pointee.capabilities = writer.message(self.capabilities)
         raw.pointee.limits = writer.message(self.limits)
@@ -171,5 +180,51 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
         raw.pointee._bad_binaries_case.rawValue = 2
         raw.pointee.history_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.historyArchivalState.rawValue))
         raw.pointee.visibility_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.visibilityArchivalState.rawValue))
+    }
+}
+
+extension Temporal {
+    public struct UpdateNamespaceInfo: ComparedByEncoding {
+        public var description: String
+        public var ownerEmail: String
+        public var data: [String: String]
+        public var state: Temporal.NamespaceState
+
+        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], state: Temporal.NamespaceState = .unspecified) {
+            self.description = description
+            self.ownerEmail = ownerEmail
+            self.data = data
+            self.state = state
+        }
+    }
+}
+
+extension Temporal.UpdateNamespaceInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Namespace__V1__UpdateNamespaceInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__namespace__v1__update_namespace_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.namespace.v1.UpdateNamespaceInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__namespace__v1__update_namespace_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            description: try FieldReader.text(raw.pointee.description, "temporal.api.namespace.v1.UpdateNamespaceInfo.description"),
+            ownerEmail: try FieldReader.text(raw.pointee.owner_email, "temporal.api.namespace.v1.UpdateNamespaceInfo.owner_email"),
+            data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.namespace.v1.UpdateNamespaceInfo.data"), try FieldReader.text(entry.pointee.value, "temporal.api.namespace.v1.UpdateNamespaceInfo.data")) },
+            state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.description = writer.text(self.description)
+        raw.pointee.owner_email = writer.text(self.ownerEmail)
+        raw.pointee.n_data = self.data.count
+        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__namespace__v1__update_namespace_info__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
     }
 }

@@ -215,11 +215,88 @@ extension Temporal.RemoveSearchAttributesResponse: ProtobufMessage {
     }
 }
 
+extension Temporal {
+    public struct DeleteNamespaceRequest: ComparedByEncoding {
+        public var namespace: String
+        public var namespaceID: String
+
+        public init(namespace: String = "", namespaceID: String = "") {
+            self.namespace = namespace
+            self.namespaceID = namespaceID
+        }
+    }
+}
+
+extension Temporal.DeleteNamespaceRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__delete_namespace_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.DeleteNamespaceRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__delete_namespace_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.DeleteNamespaceRequest.namespace"),
+            namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.operatorservice.v1.DeleteNamespaceRequest.namespace_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    }
+}
+
+extension Temporal {
+    public struct DeleteNamespaceResponse: ComparedByEncoding {
+        public var deletedNamespace: String
+
+        public init(deletedNamespace: String = "") {
+            self.deletedNamespace = deletedNamespace
+        }
+    }
+}
+
+extension Temporal.DeleteNamespaceResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__delete_namespace_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.DeleteNamespaceResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__delete_namespace_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            deletedNamespace: try FieldReader.text(raw.pointee.deleted_namespace, "temporal.api.operatorservice.v1.DeleteNamespaceResponse.deleted_namespace"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.deleted_namespace = writer.text(self.deletedNamespace)
+    }
+}
+
 /// The paths of `temporal.api.operatorservice.v1.OperatorService`.
 public enum TemporalOperatorServicePath {
+    public static let deleteNamespace = "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace"
     public static let addSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes"
     public static let removeSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes"
     public static let listSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes"
+}
+
+extension Temporal.DeleteNamespaceRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteNamespaceResponse
+    package static var methodPath: String { TemporalOperatorServicePath.deleteNamespace }
+    package var requestedNamespace: String { namespace }
 }
 
 extension Temporal.AddSearchAttributesRequest: MethodRequest {

@@ -43,10 +43,12 @@ extension Temporal {
     public struct NamespaceReplicationConfig: ComparedByEncoding {
         public var activeClusterName: String
         public var clusters: [Temporal.ClusterReplicationConfig]
+        public var state: Temporal.ReplicationState
 
-        public init(activeClusterName: String = "", clusters: [Temporal.ClusterReplicationConfig] = []) {
+        public init(activeClusterName: String = "", clusters: [Temporal.ClusterReplicationConfig] = [], state: Temporal.ReplicationState = .unspecified) {
             self.activeClusterName = activeClusterName
             self.clusters = clusters
+            self.state = state
         }
     }
 }
@@ -67,12 +69,14 @@ extension Temporal.NamespaceReplicationConfig: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             activeClusterName: try FieldReader.text(raw.pointee.active_cluster_name, "temporal.api.replication.v1.NamespaceReplicationConfig.active_cluster_name"),
-            clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.replication.v1.NamespaceReplicationConfig.clusters") })
+            clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.replication.v1.NamespaceReplicationConfig.clusters") },
+            state: Temporal.ReplicationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.active_cluster_name = writer.text(self.activeClusterName)
         raw.pointee.n_clusters = self.clusters.count
         raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
     }
 }

@@ -379,6 +379,313 @@ extension Temporal.ListNamespacesResponse: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct RegisterNamespaceRequest: ComparedByEncoding {
+        public var namespace: String
+        public var description: String
+        public var ownerEmail: String
+        public var workflowExecutionRetentionPeriod: Temporal.Duration?
+        public var clusters: [Temporal.ClusterReplicationConfig]
+        public var activeClusterName: String
+        public var data: [String: String]
+        public var historyArchivalState: Temporal.ArchivalState
+        public var visibilityArchivalState: Temporal.ArchivalState
+
+        public init(namespace: String = "", description: String = "", ownerEmail: String = "", workflowExecutionRetentionPeriod: Temporal.Duration? = nil, clusters: [Temporal.ClusterReplicationConfig] = [], activeClusterName: String = "", data: [String: String] = [:], historyArchivalState: Temporal.ArchivalState = .unspecified, visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
+            self.namespace = namespace
+            self.description = description
+            self.ownerEmail = ownerEmail
+            self.workflowExecutionRetentionPeriod = workflowExecutionRetentionPeriod
+            self.clusters = clusters
+            self.activeClusterName = activeClusterName
+            self.data = data
+            self.historyArchivalState = historyArchivalState
+            self.visibilityArchivalState = visibilityArchivalState
+        }
+    }
+}
+
+extension Temporal.RegisterNamespaceRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__register_namespace_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RegisterNamespaceRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__register_namespace_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.namespace"),
+            description: try FieldReader.text(raw.pointee.description, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.description"),
+            ownerEmail: try FieldReader.text(raw.pointee.owner_email, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.owner_email"),
+            workflowExecutionRetentionPeriod: try FieldReader.message(raw.pointee.workflow_execution_retention_period),
+            clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.clusters") },
+            activeClusterName: try FieldReader.text(raw.pointee.active_cluster_name, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.active_cluster_name"),
+            data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.data"), try FieldReader.text(entry.pointee.value, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.data")) },
+            historyArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_archival_state.rawValue)),
+            visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.description = writer.text(self.description)
+        raw.pointee.owner_email = writer.text(self.ownerEmail)
+        raw.pointee.workflow_execution_retention_period = writer.message(self.workflowExecutionRetentionPeriod)
+        raw.pointee.n_clusters = self.clusters.count
+        raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
+        raw.pointee.active_cluster_name = writer.text(self.activeClusterName)
+        raw.pointee.n_data = self.data.count
+        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__register_namespace_request__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.history_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.historyArchivalState.rawValue))
+        raw.pointee.visibility_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.visibilityArchivalState.rawValue))
+    }
+}
+
+extension Temporal {
+    public struct RegisterNamespaceResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.RegisterNamespaceResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__register_namespace_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RegisterNamespaceResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__register_namespace_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct UpdateNamespaceRequest: ComparedByEncoding {
+        public var namespace: String
+        public var updateInfo: Temporal.UpdateNamespaceInfo?
+        public var config: Temporal.NamespaceConfig?
+        public var replicationConfig: Temporal.NamespaceReplicationConfig?
+
+        public init(namespace: String = "", updateInfo: Temporal.UpdateNamespaceInfo? = nil, config: Temporal.NamespaceConfig? = nil, replicationConfig: Temporal.NamespaceReplicationConfig? = nil) {
+            self.namespace = namespace
+            self.updateInfo = updateInfo
+            self.config = config
+            self.replicationConfig = replicationConfig
+        }
+    }
+}
+
+extension Temporal.UpdateNamespaceRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_namespace_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UpdateNamespaceRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__update_namespace_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.UpdateNamespaceRequest.namespace"),
+            updateInfo: try FieldReader.message(raw.pointee.update_info),
+            config: try FieldReader.message(raw.pointee.config),
+            replicationConfig: try FieldReader.message(raw.pointee.replication_config))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.update_info = writer.message(self.updateInfo)
+        raw.pointee.config = writer.message(self.config)
+        raw.pointee.replication_config = writer.message(self.replicationConfig)
+    }
+}
+
+extension Temporal {
+    public struct UpdateNamespaceResponse: ComparedByEncoding {
+        public var namespaceInfo: Temporal.NamespaceInfo?
+        public var config: Temporal.NamespaceConfig?
+        public var replicationConfig: Temporal.NamespaceReplicationConfig?
+
+        public init(namespaceInfo: Temporal.NamespaceInfo? = nil, config: Temporal.NamespaceConfig? = nil, replicationConfig: Temporal.NamespaceReplicationConfig? = nil) {
+            self.namespaceInfo = namespaceInfo
+            self.config = config
+            self.replicationConfig = replicationConfig
+        }
+    }
+}
+
+extension Temporal.UpdateNamespaceResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_namespace_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UpdateNamespaceResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__update_namespace_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespaceInfo: try FieldReader.message(raw.pointee.namespace_info),
+            config: try FieldReader.message(raw.pointee.config),
+            replicationConfig: try FieldReader.message(raw.pointee.replication_config))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_info = writer.message(self.namespaceInfo)
+        raw.pointee.config = writer.message(self.config)
+        raw.pointee.replication_config = writer.message(self.replicationConfig)
+    }
+}
+
+extension Temporal {
+    public struct DeprecateNamespaceRequest: ComparedByEncoding {
+        public var namespace: String
+
+        public init(namespace: String = "") {
+            self.namespace = namespace
+        }
+    }
+}
+
+extension Temporal.DeprecateNamespaceRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__deprecate_namespace_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DeprecateNamespaceRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__deprecate_namespace_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DeprecateNamespaceRequest.namespace"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+    }
+}
+
+extension Temporal {
+    public struct DeprecateNamespaceResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.DeprecateNamespaceResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__deprecate_namespace_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DeprecateNamespaceResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__deprecate_namespace_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct DeleteWorkflowExecutionRequest: ComparedByEncoding {
+        public var namespace: String
+        public var workflowExecution: Temporal.WorkflowExecution?
+
+        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil) {
+            self.namespace = namespace
+            self.workflowExecution = workflowExecution
+        }
+    }
+}
+
+extension Temporal.DeleteWorkflowExecutionRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__delete_workflow_execution_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DeleteWorkflowExecutionRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__delete_workflow_execution_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DeleteWorkflowExecutionRequest.namespace"),
+            workflowExecution: try FieldReader.message(raw.pointee.workflow_execution))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
+    }
+}
+
+extension Temporal {
+    public struct DeleteWorkflowExecutionResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.DeleteWorkflowExecutionResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__delete_workflow_execution_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DeleteWorkflowExecutionResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__delete_workflow_execution_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
     public struct StartWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
@@ -5130,6 +5437,10 @@ public enum TemporalWorkflowServicePath {
     public static let unpauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity"
     public static let resetActivity = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivity"
     public static let updateActivityOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions"
+    public static let registerNamespace = "/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace"
+    public static let updateNamespace = "/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace"
+    public static let deprecateNamespace = "/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace"
+    public static let deleteWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution"
 }
 
 extension Temporal.GetSystemInfoRequest: MethodRequest {
@@ -5431,5 +5742,29 @@ extension Temporal.ResetActivityRequest: MethodRequest {
 extension Temporal.UpdateActivityOptionsRequest: MethodRequest {
     package typealias Answer = Temporal.UpdateActivityOptionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.updateActivityOptions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.RegisterNamespaceRequest: MethodRequest {
+    package typealias Answer = Temporal.RegisterNamespaceResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.registerNamespace }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UpdateNamespaceRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateNamespaceResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.updateNamespace }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeprecateNamespaceRequest: MethodRequest {
+    package typealias Answer = Temporal.DeprecateNamespaceResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deprecateNamespace }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteWorkflowExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteWorkflowExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteWorkflowExecution }
     package var requestedNamespace: String { namespace }
 }

@@ -54,6 +54,8 @@ typedef struct Raftoral__ListWorkflowsRequest Raftoral__ListWorkflowsRequest;
 typedef struct Raftoral__ListWorkflowsResponse Raftoral__ListWorkflowsResponse;
 typedef struct Raftoral__TerminateWorkflowRequest Raftoral__TerminateWorkflowRequest;
 typedef struct Raftoral__TerminateWorkflowResponse Raftoral__TerminateWorkflowResponse;
+typedef struct Raftoral__DeleteWorkflowRequest Raftoral__DeleteWorkflowRequest;
+typedef struct Raftoral__DeleteWorkflowResponse Raftoral__DeleteWorkflowResponse;
 typedef struct Raftoral__SignalWorkflowRequest Raftoral__SignalWorkflowRequest;
 typedef struct Raftoral__SignalWorkflowResponse Raftoral__SignalWorkflowResponse;
 typedef struct Raftoral__CancelWorkflowRequest Raftoral__CancelWorkflowRequest;
@@ -87,6 +89,8 @@ typedef struct Raftoral__TransferLeaderRequest Raftoral__TransferLeaderRequest;
 typedef struct Raftoral__TransferLeaderResponse Raftoral__TransferLeaderResponse;
 typedef struct Raftoral__BeginBackupRequest Raftoral__BeginBackupRequest;
 typedef struct Raftoral__BeginBackupResponse Raftoral__BeginBackupResponse;
+typedef struct Raftoral__GetBackupProgressRequest Raftoral__GetBackupProgressRequest;
+typedef struct Raftoral__GetBackupProgressResponse Raftoral__GetBackupProgressResponse;
 typedef struct Raftoral__ReadBackupRequest Raftoral__ReadBackupRequest;
 typedef struct Raftoral__ReadBackupResponse Raftoral__ReadBackupResponse;
 typedef struct Raftoral__EndBackupRequest Raftoral__EndBackupRequest;
@@ -506,10 +510,14 @@ struct  Raftoral__ExecutionInput
    */
   size_t n_offers;
   ProtobufCBinaryData *offers;
+  /*
+   * of the caller; empty: default. From protocol level 7 on
+   */
+  char *namespace_;
 };
 #define RAFTORAL__EXECUTION_INPUT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__execution_input__descriptor) \
-    , {0,NULL}, 0,NULL }
+    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WorkflowStart
@@ -530,10 +538,14 @@ struct  Raftoral__WorkflowStart
    */
   char *traceparent;
   char *tracestate;
+  /*
+   * empty: default. From protocol level 7 on
+   */
+  char *namespace_;
 };
 #define RAFTORAL__WORKFLOW_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WorkflowEnd
@@ -773,10 +785,14 @@ struct  Raftoral__StartWorkflowRequest
    * the same request id gets the same answer. Empty: none
    */
   char *request_id;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__START_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -804,10 +820,14 @@ struct  Raftoral__GetWorkflowResultRequest
    * empty: the newest run of the workflow id
    */
   char *run_id;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__GET_WORKFLOW_RESULT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_result_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -843,10 +863,14 @@ struct  Raftoral__DescribeWorkflowRequest
    * answer from this node's own state, without asking the leader
    */
   protobuf_c_boolean stale;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -959,10 +983,18 @@ struct  Raftoral__ListWorkflowsRequest
    */
   uint32_t page_size;
   char *page_token;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  /*
+   * a filter of Temporal's API. With one, the list has that API's order
+   */
+  char *query;
 };
 #define RAFTORAL__LIST_WORKFLOWS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_workflows_request__descriptor) \
-    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -998,10 +1030,14 @@ struct  Raftoral__TerminateWorkflowRequest
    * what GetWorkflowResult and DescribeWorkflow say as the failure
    */
   char *reason;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__TERMINATE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__terminate_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1024,6 +1060,33 @@ struct  Raftoral__TerminateWorkflowResponse
 /*
  * Sends a signal to a run, which keeps it until it waits for one of this name.
  */
+struct  Raftoral__DeleteWorkflowRequest
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  /*
+   * empty: the newest run of the id. Name the run when the call may be repeated
+   */
+  char *run_id;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+};
+#define RAFTORAL__DELETE_WORKFLOW_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__delete_workflow_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__DeleteWorkflowResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__DELETE_WORKFLOW_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__delete_workflow_response__descriptor) \
+     }
+
+
 struct  Raftoral__SignalWorkflowRequest
 {
   ProtobufCMessage base;
@@ -1038,10 +1101,14 @@ struct  Raftoral__SignalWorkflowRequest
    * a repetition with the same id has no effect
    */
   char *request_id;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__SIGNAL_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__signal_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__SignalWorkflowResponse
@@ -1065,10 +1132,14 @@ struct  Raftoral__CancelWorkflowRequest
    */
   char *run_id;
   char *reason;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__CANCEL_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cancel_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__CancelWorkflowResponse
@@ -1095,10 +1166,14 @@ struct  Raftoral__GetWorkflowProgressRequest
    * the log_index of the last answer: waits for a newer report, or the end
    */
   uint64_t after_log_index;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__GET_WORKFLOW_PROGRESS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_progress_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1135,10 +1210,14 @@ struct  Raftoral__QueryWorkflowRequest
    */
   char *run_id;
   char *name;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__QUERY_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__query_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1174,10 +1253,14 @@ struct  Raftoral__UpdateWorkflowRequest
    * names the update within the run
    */
   char *request_id;
+  /*
+   * empty: default
+   */
+  char *namespace_;
 };
 #define RAFTORAL__UPDATE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__update_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1618,6 +1701,29 @@ struct  Raftoral__BeginBackupResponse
 /*
  * Asks for the bytes of a backup from a place on.
  */
+struct  Raftoral__GetBackupProgressRequest
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__GET_BACKUP_PROGRESS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_backup_progress_request__descriptor) \
+     }
+
+
+struct  Raftoral__GetBackupProgressResponse
+{
+  ProtobufCMessage base;
+  uint64_t copied_byte_count;
+  /*
+   * of the state store; 0: no backup is being made
+   */
+  uint64_t byte_count;
+};
+#define RAFTORAL__GET_BACKUP_PROGRESS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_backup_progress_response__descriptor) \
+    , 0, 0 }
+
+
 struct  Raftoral__ReadBackupRequest
 {
   ProtobufCMessage base;
@@ -2415,6 +2521,44 @@ Raftoral__TerminateWorkflowResponse *
 void   raftoral__terminate_workflow_response__free_unpacked
                      (Raftoral__TerminateWorkflowResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DeleteWorkflowRequest methods */
+void   raftoral__delete_workflow_request__init
+                     (Raftoral__DeleteWorkflowRequest         *message);
+size_t raftoral__delete_workflow_request__get_packed_size
+                     (const Raftoral__DeleteWorkflowRequest   *message);
+size_t raftoral__delete_workflow_request__pack
+                     (const Raftoral__DeleteWorkflowRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__delete_workflow_request__pack_to_buffer
+                     (const Raftoral__DeleteWorkflowRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeleteWorkflowRequest *
+       raftoral__delete_workflow_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__delete_workflow_request__free_unpacked
+                     (Raftoral__DeleteWorkflowRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__DeleteWorkflowResponse methods */
+void   raftoral__delete_workflow_response__init
+                     (Raftoral__DeleteWorkflowResponse         *message);
+size_t raftoral__delete_workflow_response__get_packed_size
+                     (const Raftoral__DeleteWorkflowResponse   *message);
+size_t raftoral__delete_workflow_response__pack
+                     (const Raftoral__DeleteWorkflowResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__delete_workflow_response__pack_to_buffer
+                     (const Raftoral__DeleteWorkflowResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__DeleteWorkflowResponse *
+       raftoral__delete_workflow_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__delete_workflow_response__free_unpacked
+                     (Raftoral__DeleteWorkflowResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SignalWorkflowRequest methods */
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message);
@@ -3042,6 +3186,44 @@ Raftoral__BeginBackupResponse *
 void   raftoral__begin_backup_response__free_unpacked
                      (Raftoral__BeginBackupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__GetBackupProgressRequest methods */
+void   raftoral__get_backup_progress_request__init
+                     (Raftoral__GetBackupProgressRequest         *message);
+size_t raftoral__get_backup_progress_request__get_packed_size
+                     (const Raftoral__GetBackupProgressRequest   *message);
+size_t raftoral__get_backup_progress_request__pack
+                     (const Raftoral__GetBackupProgressRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__get_backup_progress_request__pack_to_buffer
+                     (const Raftoral__GetBackupProgressRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetBackupProgressRequest *
+       raftoral__get_backup_progress_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_backup_progress_request__free_unpacked
+                     (Raftoral__GetBackupProgressRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetBackupProgressResponse methods */
+void   raftoral__get_backup_progress_response__init
+                     (Raftoral__GetBackupProgressResponse         *message);
+size_t raftoral__get_backup_progress_response__get_packed_size
+                     (const Raftoral__GetBackupProgressResponse   *message);
+size_t raftoral__get_backup_progress_response__pack
+                     (const Raftoral__GetBackupProgressResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__get_backup_progress_response__pack_to_buffer
+                     (const Raftoral__GetBackupProgressResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetBackupProgressResponse *
+       raftoral__get_backup_progress_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_backup_progress_response__free_unpacked
+                     (Raftoral__GetBackupProgressResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ReadBackupRequest methods */
 void   raftoral__read_backup_request__init
                      (Raftoral__ReadBackupRequest         *message);
@@ -3237,6 +3419,12 @@ typedef void (*Raftoral__TerminateWorkflowRequest_Closure)
 typedef void (*Raftoral__TerminateWorkflowResponse_Closure)
                  (const Raftoral__TerminateWorkflowResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__DeleteWorkflowRequest_Closure)
+                 (const Raftoral__DeleteWorkflowRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__DeleteWorkflowResponse_Closure)
+                 (const Raftoral__DeleteWorkflowResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__SignalWorkflowRequest_Closure)
                  (const Raftoral__SignalWorkflowRequest *message,
                   void *closure_data);
@@ -3335,6 +3523,12 @@ typedef void (*Raftoral__BeginBackupRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__BeginBackupResponse_Closure)
                  (const Raftoral__BeginBackupResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetBackupProgressRequest_Closure)
+                 (const Raftoral__GetBackupProgressRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetBackupProgressResponse_Closure)
+                 (const Raftoral__GetBackupProgressResponse *message,
                   void *closure_data);
 typedef void (*Raftoral__ReadBackupRequest_Closure)
                  (const Raftoral__ReadBackupRequest *message,
@@ -3470,6 +3664,10 @@ struct Raftoral__WorkflowService_Service
                           const Raftoral__UpdateWorkflowRequest *input,
                           Raftoral__UpdateWorkflowResponse_Closure closure,
                           void *closure_data);
+  void (*delete_workflow)(Raftoral__WorkflowService_Service *service,
+                          const Raftoral__DeleteWorkflowRequest *input,
+                          Raftoral__DeleteWorkflowResponse_Closure closure,
+                          void *closure_data);
 };
 typedef void (*Raftoral__WorkflowService_ServiceDestroy)(Raftoral__WorkflowService_Service *);
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
@@ -3487,7 +3685,8 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## cancel_workflow,\
       function_prefix__ ## get_workflow_progress,\
       function_prefix__ ## query_workflow,\
-      function_prefix__ ## update_workflow  }
+      function_prefix__ ## update_workflow,\
+      function_prefix__ ## delete_workflow  }
 void raftoral__workflow_service__start_workflow(ProtobufCService *service,
                                                 const Raftoral__StartWorkflowRequest *input,
                                                 Raftoral__StartWorkflowResponse_Closure closure,
@@ -3527,6 +3726,10 @@ void raftoral__workflow_service__query_workflow(ProtobufCService *service,
 void raftoral__workflow_service__update_workflow(ProtobufCService *service,
                                                  const Raftoral__UpdateWorkflowRequest *input,
                                                  Raftoral__UpdateWorkflowResponse_Closure closure,
+                                                 void *closure_data);
+void raftoral__workflow_service__delete_workflow(ProtobufCService *service,
+                                                 const Raftoral__DeleteWorkflowRequest *input,
+                                                 Raftoral__DeleteWorkflowResponse_Closure closure,
                                                  void *closure_data);
 typedef struct Raftoral__VariableService_Service Raftoral__VariableService_Service;
 struct Raftoral__VariableService_Service
@@ -3600,6 +3803,10 @@ struct Raftoral__ClusterService_Service
                        const Raftoral__BeginBackupRequest *input,
                        Raftoral__BeginBackupResponse_Closure closure,
                        void *closure_data);
+  void (*get_backup_progress)(Raftoral__ClusterService_Service *service,
+                              const Raftoral__GetBackupProgressRequest *input,
+                              Raftoral__GetBackupProgressResponse_Closure closure,
+                              void *closure_data);
   void (*read_backup)(Raftoral__ClusterService_Service *service,
                       const Raftoral__ReadBackupRequest *input,
                       Raftoral__ReadBackupResponse_Closure closure,
@@ -3625,6 +3832,7 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## remove,\
       function_prefix__ ## transfer_leader,\
       function_prefix__ ## begin_backup,\
+      function_prefix__ ## get_backup_progress,\
       function_prefix__ ## read_backup,\
       function_prefix__ ## end_backup,\
       function_prefix__ ## upgrade  }
@@ -3648,6 +3856,10 @@ void raftoral__cluster_service__begin_backup(ProtobufCService *service,
                                              const Raftoral__BeginBackupRequest *input,
                                              Raftoral__BeginBackupResponse_Closure closure,
                                              void *closure_data);
+void raftoral__cluster_service__get_backup_progress(ProtobufCService *service,
+                                                    const Raftoral__GetBackupProgressRequest *input,
+                                                    Raftoral__GetBackupProgressResponse_Closure closure,
+                                                    void *closure_data);
 void raftoral__cluster_service__read_backup(ProtobufCService *service,
                                             const Raftoral__ReadBackupRequest *input,
                                             Raftoral__ReadBackupResponse_Closure closure,
@@ -3707,6 +3919,8 @@ extern const ProtobufCMessageDescriptor raftoral__list_workflows_request__descri
 extern const ProtobufCMessageDescriptor raftoral__list_workflows_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__delete_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__signal_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor;
@@ -3740,6 +3954,8 @@ extern const ProtobufCMessageDescriptor raftoral__transfer_leader_request__descr
 extern const ProtobufCMessageDescriptor raftoral__transfer_leader_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_backup_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_backup_progress_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_backup_progress_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__read_backup_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__read_backup_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__end_backup_request__descriptor;

@@ -32,6 +32,16 @@ typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
 typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
 typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
+typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceRecord;
+typedef struct Raftoral__Engine__NamespaceRecord__DataEntry Raftoral__Engine__NamespaceRecord__DataEntry;
+typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral__Engine__NamespaceRecord__SearchAttributesEntry;
+typedef struct Raftoral__Engine__RegisterNamespace Raftoral__Engine__RegisterNamespace;
+typedef struct Raftoral__Engine__UpdateNamespace Raftoral__Engine__UpdateNamespace;
+typedef struct Raftoral__Engine__UpdateNamespace__DataEntry Raftoral__Engine__UpdateNamespace__DataEntry;
+typedef struct Raftoral__Engine__DeleteNamespace Raftoral__Engine__DeleteNamespace;
+typedef struct Raftoral__Engine__DeleteExecution Raftoral__Engine__DeleteExecution;
+typedef struct Raftoral__Engine__ParkFunction Raftoral__Engine__ParkFunction;
+typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
@@ -116,7 +126,12 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_PIECE = 23,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RESET_STICKY_QUEUE = 24,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RAISE_LEVEL = 25,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_QUERY = 26
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ANNOUNCE_QUERY = 26,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REGISTER_NAMESPACE = 27,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UPDATE_NAMESPACE = 28,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_NAMESPACE = 29,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE = 30,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PARK = 31
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -170,6 +185,26 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__AnnounceQuery *announce_query;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__RegisterNamespace *register_namespace;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__UpdateNamespace *update_namespace;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteNamespace *delete_namespace;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteExecution *delete_;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ParkFunction *park;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -285,7 +320,7 @@ struct  Raftoral__Engine__AdoptFunctions
 
 
 /*
- * The last run of a workflow id that the machine has forgotten, as the state store of the proposer has it.
+ * Below protocol level 7: the last run of a workflow id that the machine has forgotten, as the state store of the proposer has it.
  */
 struct  Raftoral__Engine__FormerRun
 {
@@ -305,14 +340,10 @@ struct  Raftoral__Engine__FormerRun
    */
   char *request_id;
   char *workflow_id;
-  /*
-   * the request has found this run, and not begun it
-   */
-  protobuf_c_boolean is_joined;
 };
 #define RAFTORAL__ENGINE__FORMER_RUN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__former_run__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -347,20 +378,195 @@ struct  Raftoral__Engine__AnnounceQuery
 
 
 /*
- * What the machine keeps besides its runs, from protocol level 7 on.
+ * What the machine keeps besides its runs, variables and namespaces.
  */
 struct  Raftoral__Engine__MachineState
 {
   ProtobufCMessage base;
   uint32_t level;
   /*
-   * until then a client may repeat the start of a run that has left memory
+   * the number that was given last
    */
-  int64_t early_eviction_milliseconds;
+  uint32_t highest_namespace;
+  /*
+   * below protocol level 7: the newest run that the machine has forgotten
+   */
+  uint64_t newest_forgotten;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
+    , 0, 0, 0 }
+
+
+struct  Raftoral__Engine__NamespaceRecord__DataEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define RAFTORAL__ENGINE__NAMESPACE_RECORD__DATA_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__data_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__Engine__NamespaceRecord__SearchAttributesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Temporal__Api__Enums__V1__IndexedValueType value;
+};
+#define RAFTORAL__ENGINE__NAMESPACE_RECORD__SEARCH_ATTRIBUTES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__search_attributes_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__INDEXED_VALUE_TYPE__INDEXED_VALUE_TYPE_UNSPECIFIED }
+
+
+struct  Raftoral__Engine__NamespaceRecord
+{
+  ProtobufCMessage base;
+  /*
+   * 0: the namespace `default`. Never given twice
+   */
+  uint32_t number;
+  char *name;
+  /*
+   * empty for `default`, which has the id of its cluster
+   */
+  char *id;
+  protobuf_c_boolean deprecated;
+  char *description;
+  char *owner_email;
+  size_t n_data;
+  Raftoral__Engine__NamespaceRecord__DataEntry **data;
+  /*
+   * 0: ended runs stay
+   */
+  int64_t retention_milliseconds;
+  /*
+   * runs that ended before had expired when the retention was last changed
+   */
+  int64_t expired_milliseconds;
+  size_t n_search_attributes;
+  Raftoral__Engine__NamespaceRecord__SearchAttributesEntry **search_attributes;
+};
+#define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL }
+
+
+struct  Raftoral__Engine__RegisterNamespace
+{
+  ProtobufCMessage base;
+  /*
+   * without a number
+   */
+  Raftoral__Engine__NamespaceRecord *record;
+};
+#define RAFTORAL__ENGINE__REGISTER_NAMESPACE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__register_namespace__descriptor) \
+    , NULL }
+
+
+struct  Raftoral__Engine__UpdateNamespace__DataEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define RAFTORAL__ENGINE__UPDATE_NAMESPACE__DATA_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_namespace__data_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+/*
+ * Changes the namespace of the entry. What is empty stays as it is.
+ */
+struct  Raftoral__Engine__UpdateNamespace
+{
+  ProtobufCMessage base;
+  char *description;
+  char *owner_email;
+  /*
+   * is merged
+   */
+  size_t n_data;
+  Raftoral__Engine__UpdateNamespace__DataEntry **data;
+  /*
+   * -1: ended runs stay
+   */
+  int64_t retention_milliseconds;
+  protobuf_c_boolean deprecates;
+};
+#define RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_namespace__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+
+
+/*
+ * Removes the namespace of the entry, with all its runs.
+ */
+struct  Raftoral__Engine__DeleteNamespace
+{
+  ProtobufCMessage base;
+  /*
+   * a namespace that has taken its name since stays
+   */
+  char *id;
+};
+#define RAFTORAL__ENGINE__DELETE_NAMESPACE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__delete_namespace__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+/*
+ * Terminates the run unless it has ended, and removes it.
+ */
+struct  Raftoral__Engine__DeleteExecution
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__WorkflowExecution *execution;
+};
+#define RAFTORAL__ENGINE__DELETE_EXECUTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__delete_execution__descriptor) \
+    , NULL }
+
+
+/*
+ * The function only waits. Until its history has more events, it needs no owner.
+ */
+struct  Raftoral__Engine__ParkFunction
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  int64_t event_count;
+};
+#define RAFTORAL__ENGINE__PARK_FUNCTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__park_function__descriptor) \
     , 0, 0 }
+
+
+/*
+ * Where a reader of a list is. The list has the order that the runs had when its first page was read.
+ */
+struct  Raftoral__Engine__ListPosition
+{
+  ProtobufCMessage base;
+  /*
+   * the applied index of that moment
+   */
+  uint64_t first_page_index;
+  /*
+   * runs that have ended since then did not end before this time
+   */
+  int64_t first_page_milliseconds;
+  /*
+   * of the last run that was listed, at that moment
+   */
+  int64_t closed_milliseconds;
+  uint64_t run;
+};
+#define RAFTORAL__ENGINE__LIST_POSITION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__list_position__descriptor) \
+    , 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__UpdateExecution
@@ -390,10 +596,14 @@ struct  Raftoral__Engine__ResetExecution
    * of the pieces that came before, with the runs that precede `forgotten`
    */
   uint64_t piece_byte_count;
+  /*
+   * From protocol level 7 on, `forgotten` has the ended runs that continued the one to reset, and this is the run after them.
+   */
+  char *next_run_id;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -626,10 +836,14 @@ struct  Raftoral__Engine__StartActivity
   int32_t attempt;
   char *identity;
   char *request_id;
+  /*
+   * that the worker polls; from protocol level 7 on
+   */
+  char *task_queue;
 };
 #define RAFTORAL__ENGINE__START_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_activity__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__ReturnActivity
@@ -869,14 +1083,6 @@ struct  Raftoral__Engine__ExecutionState
    * for how long it has been put off the last time
    */
   int64_t outbox_wait_milliseconds;
-  /*
-   * what the run has taken of a full cluster …
-   */
-  int64_t overdraft_byte_count;
-  /*
-   * … since this time
-   */
-  int64_t overdraft_milliseconds;
   size_t n_attached_requests;
   Raftoral__Engine__AttachedRequest **attached_requests;
   /*
@@ -893,10 +1099,18 @@ struct  Raftoral__Engine__ExecutionState
    * of `reset_run`
    */
   char *reset_run_id;
+  /*
+   * its number
+   */
+  uint32_t namespace_;
+  /*
+   * the run goes once it has delivered its messages
+   */
+  protobuf_c_boolean deleted;
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -938,10 +1152,14 @@ struct  Raftoral__Engine__FunctionState
    * of a run of release 0.1.0 that has timed out: its event has no text
    */
   char *timeout_reason;
+  /*
+   * as long as the history has so many events, the function only waits
+   */
+  int64_t parked_event_count;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1367,6 +1585,148 @@ Raftoral__Engine__MachineState *
                       const uint8_t       *data);
 void   raftoral__engine__machine_state__free_unpacked
                      (Raftoral__Engine__MachineState *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__NamespaceRecord__DataEntry methods */
+void   raftoral__engine__namespace_record__data_entry__init
+                     (Raftoral__Engine__NamespaceRecord__DataEntry         *message);
+/* Raftoral__Engine__NamespaceRecord__SearchAttributesEntry methods */
+void   raftoral__engine__namespace_record__search_attributes_entry__init
+                     (Raftoral__Engine__NamespaceRecord__SearchAttributesEntry         *message);
+/* Raftoral__Engine__NamespaceRecord methods */
+void   raftoral__engine__namespace_record__init
+                     (Raftoral__Engine__NamespaceRecord         *message);
+size_t raftoral__engine__namespace_record__get_packed_size
+                     (const Raftoral__Engine__NamespaceRecord   *message);
+size_t raftoral__engine__namespace_record__pack
+                     (const Raftoral__Engine__NamespaceRecord   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__namespace_record__pack_to_buffer
+                     (const Raftoral__Engine__NamespaceRecord   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__NamespaceRecord *
+       raftoral__engine__namespace_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__namespace_record__free_unpacked
+                     (Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RegisterNamespace methods */
+void   raftoral__engine__register_namespace__init
+                     (Raftoral__Engine__RegisterNamespace         *message);
+size_t raftoral__engine__register_namespace__get_packed_size
+                     (const Raftoral__Engine__RegisterNamespace   *message);
+size_t raftoral__engine__register_namespace__pack
+                     (const Raftoral__Engine__RegisterNamespace   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__register_namespace__pack_to_buffer
+                     (const Raftoral__Engine__RegisterNamespace   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RegisterNamespace *
+       raftoral__engine__register_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__register_namespace__free_unpacked
+                     (Raftoral__Engine__RegisterNamespace *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__UpdateNamespace__DataEntry methods */
+void   raftoral__engine__update_namespace__data_entry__init
+                     (Raftoral__Engine__UpdateNamespace__DataEntry         *message);
+/* Raftoral__Engine__UpdateNamespace methods */
+void   raftoral__engine__update_namespace__init
+                     (Raftoral__Engine__UpdateNamespace         *message);
+size_t raftoral__engine__update_namespace__get_packed_size
+                     (const Raftoral__Engine__UpdateNamespace   *message);
+size_t raftoral__engine__update_namespace__pack
+                     (const Raftoral__Engine__UpdateNamespace   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__update_namespace__pack_to_buffer
+                     (const Raftoral__Engine__UpdateNamespace   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__UpdateNamespace *
+       raftoral__engine__update_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__update_namespace__free_unpacked
+                     (Raftoral__Engine__UpdateNamespace *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DeleteNamespace methods */
+void   raftoral__engine__delete_namespace__init
+                     (Raftoral__Engine__DeleteNamespace         *message);
+size_t raftoral__engine__delete_namespace__get_packed_size
+                     (const Raftoral__Engine__DeleteNamespace   *message);
+size_t raftoral__engine__delete_namespace__pack
+                     (const Raftoral__Engine__DeleteNamespace   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__delete_namespace__pack_to_buffer
+                     (const Raftoral__Engine__DeleteNamespace   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DeleteNamespace *
+       raftoral__engine__delete_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__delete_namespace__free_unpacked
+                     (Raftoral__Engine__DeleteNamespace *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DeleteExecution methods */
+void   raftoral__engine__delete_execution__init
+                     (Raftoral__Engine__DeleteExecution         *message);
+size_t raftoral__engine__delete_execution__get_packed_size
+                     (const Raftoral__Engine__DeleteExecution   *message);
+size_t raftoral__engine__delete_execution__pack
+                     (const Raftoral__Engine__DeleteExecution   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__delete_execution__pack_to_buffer
+                     (const Raftoral__Engine__DeleteExecution   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DeleteExecution *
+       raftoral__engine__delete_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__delete_execution__free_unpacked
+                     (Raftoral__Engine__DeleteExecution *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ParkFunction methods */
+void   raftoral__engine__park_function__init
+                     (Raftoral__Engine__ParkFunction         *message);
+size_t raftoral__engine__park_function__get_packed_size
+                     (const Raftoral__Engine__ParkFunction   *message);
+size_t raftoral__engine__park_function__pack
+                     (const Raftoral__Engine__ParkFunction   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__park_function__pack_to_buffer
+                     (const Raftoral__Engine__ParkFunction   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ParkFunction *
+       raftoral__engine__park_function__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__park_function__free_unpacked
+                     (Raftoral__Engine__ParkFunction *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ListPosition methods */
+void   raftoral__engine__list_position__init
+                     (Raftoral__Engine__ListPosition         *message);
+size_t raftoral__engine__list_position__get_packed_size
+                     (const Raftoral__Engine__ListPosition   *message);
+size_t raftoral__engine__list_position__pack
+                     (const Raftoral__Engine__ListPosition   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__list_position__pack_to_buffer
+                     (const Raftoral__Engine__ListPosition   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ListPosition *
+       raftoral__engine__list_position__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__list_position__free_unpacked
+                     (Raftoral__Engine__ListPosition *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__UpdateExecution methods */
 void   raftoral__engine__update_execution__init
@@ -2160,6 +2520,36 @@ typedef void (*Raftoral__Engine__AnnounceQuery_Closure)
 typedef void (*Raftoral__Engine__MachineState_Closure)
                  (const Raftoral__Engine__MachineState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__NamespaceRecord__DataEntry_Closure)
+                 (const Raftoral__Engine__NamespaceRecord__DataEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__NamespaceRecord__SearchAttributesEntry_Closure)
+                 (const Raftoral__Engine__NamespaceRecord__SearchAttributesEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__NamespaceRecord_Closure)
+                 (const Raftoral__Engine__NamespaceRecord *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__RegisterNamespace_Closure)
+                 (const Raftoral__Engine__RegisterNamespace *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__UpdateNamespace__DataEntry_Closure)
+                 (const Raftoral__Engine__UpdateNamespace__DataEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__UpdateNamespace_Closure)
+                 (const Raftoral__Engine__UpdateNamespace *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DeleteNamespace_Closure)
+                 (const Raftoral__Engine__DeleteNamespace *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DeleteExecution_Closure)
+                 (const Raftoral__Engine__DeleteExecution *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ParkFunction_Closure)
+                 (const Raftoral__Engine__ParkFunction *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ListPosition_Closure)
+                 (const Raftoral__Engine__ListPosition *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__UpdateExecution_Closure)
                  (const Raftoral__Engine__UpdateExecution *message,
                   void *closure_data);
@@ -2299,6 +2689,16 @@ extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__delete_namespace__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__delete_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;

@@ -369,6 +369,12 @@ typedef enum _Temporal__Api__Enums__V1__ResourceExhaustedScope {
   TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE__RESOURCE_EXHAUSTED_SCOPE_SYSTEM = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__RESOURCE_EXHAUSTED_SCOPE)
 } Temporal__Api__Enums__V1__ResourceExhaustedScope;
+typedef enum _Temporal__Api__Enums__V1__ReplicationState {
+  TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_UNSPECIFIED = 0,
+  TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_NORMAL = 1,
+  TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_HANDOVER = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__REPLICATION_STATE)
+} Temporal__Api__Enums__V1__ReplicationState;
 
 /* --- messages --- */
 
@@ -413,6 +419,7 @@ extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__build_id_task_
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__rate_limit_source__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__resource_exhausted_cause__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__resource_exhausted_scope__descriptor;
+extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__replication_state__descriptor;
 
 PROTOBUF_C__END_DECLS
 

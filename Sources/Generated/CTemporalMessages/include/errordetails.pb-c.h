@@ -20,6 +20,7 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure;
 typedef struct Temporal__Api__Errordetails__V1__QueryFailedFailure Temporal__Api__Errordetails__V1__QueryFailedFailure;
 typedef struct Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure;
+typedef struct Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure;
 typedef struct Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure;
 typedef struct Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus;
 typedef struct Temporal__Api__Errordetails__V1__ResourceExhaustedFailure Temporal__Api__Errordetails__V1__ResourceExhaustedFailure;
@@ -60,6 +61,17 @@ struct  Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure
 #define TEMPORAL__API__ERRORDETAILS__V1__NAMESPACE_NOT_FOUND_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__namespace_not_found_failure__descriptor) \
     , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Temporal__Api__Enums__V1__NamespaceState state;
+};
+#define TEMPORAL__API__ERRORDETAILS__V1__NAMESPACE_INVALID_STATE_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor) \
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED }
 
 
 struct  Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus
@@ -154,6 +166,25 @@ Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *
 void   temporal__api__errordetails__v1__namespace_not_found_failure__free_unpacked
                      (Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure methods */
+void   temporal__api__errordetails__v1__namespace_invalid_state_failure__init
+                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure         *message);
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message);
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message,
+                      uint8_t             *out);
+size_t temporal__api__errordetails__v1__namespace_invalid_state_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *
+       temporal__api__errordetails__v1__namespace_invalid_state_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__errordetails__v1__namespace_invalid_state_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus methods */
 void   temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__init
                      (Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus         *message);
@@ -206,6 +237,9 @@ typedef void (*Temporal__Api__Errordetails__V1__QueryFailedFailure_Closure)
 typedef void (*Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure_Closure)
                  (const Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure_Closure)
+                 (const Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus_Closure)
                  (const Temporal__Api__Errordetails__V1__MultiOperationExecutionFailure__OperationStatus *message,
                   void *closure_data);
@@ -224,6 +258,7 @@ typedef void (*Temporal__Api__Errordetails__V1__ResourceExhaustedFailure_Closure
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__query_failed_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_not_found_failure__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__multi_operation_execution_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__multi_operation_execution_failure__operation_status__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__resource_exhausted_failure__descriptor;

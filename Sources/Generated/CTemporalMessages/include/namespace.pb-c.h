@@ -20,7 +20,10 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Temporal__Api__Namespace__V1__NamespaceInfo Temporal__Api__Namespace__V1__NamespaceInfo;
 typedef struct Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities;
 typedef struct Temporal__Api__Namespace__V1__NamespaceInfo__Limits Temporal__Api__Namespace__V1__NamespaceInfo__Limits;
+typedef struct Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry;
 typedef struct Temporal__Api__Namespace__V1__NamespaceConfig Temporal__Api__Namespace__V1__NamespaceConfig;
+typedef struct Temporal__Api__Namespace__V1__UpdateNamespaceInfo Temporal__Api__Namespace__V1__UpdateNamespaceInfo;
+typedef struct Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry;
 
 
 /* --- enums --- */
@@ -56,19 +59,33 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Limits
     , 0, 0 }
 
 
+struct  Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__DATA_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__data_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 struct  Temporal__Api__Namespace__V1__NamespaceInfo
 {
   ProtobufCMessage base;
   char *name;
   Temporal__Api__Enums__V1__NamespaceState state;
   char *description;
+  char *owner_email;
+  size_t n_data;
+  Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry **data;
   char *id;
   Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities *capabilities;
   Temporal__Api__Namespace__V1__NamespaceInfo__Limits *limits;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__descriptor) \
-    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL }
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, NULL }
 
 
 typedef enum {
@@ -93,12 +110,40 @@ struct  Temporal__Api__Namespace__V1__NamespaceConfig
     , NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__NOT_SET, {0} }
 
 
+struct  Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__NAMESPACE__V1__UPDATE_NAMESPACE_INFO__DATA_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__update_namespace_info__data_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Namespace__V1__UpdateNamespaceInfo
+{
+  ProtobufCMessage base;
+  char *description;
+  char *owner_email;
+  size_t n_data;
+  Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry **data;
+  Temporal__Api__Enums__V1__NamespaceState state;
+};
+#define TEMPORAL__API__NAMESPACE__V1__UPDATE_NAMESPACE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__update_namespace_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED }
+
+
 /* Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities methods */
 void   temporal__api__namespace__v1__namespace_info__capabilities__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities         *message);
 /* Temporal__Api__Namespace__V1__NamespaceInfo__Limits methods */
 void   temporal__api__namespace__v1__namespace_info__limits__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo__Limits         *message);
+/* Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry methods */
+void   temporal__api__namespace__v1__namespace_info__data_entry__init
+                     (Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry         *message);
 /* Temporal__Api__Namespace__V1__NamespaceInfo methods */
 void   temporal__api__namespace__v1__namespace_info__init
                      (Temporal__Api__Namespace__V1__NamespaceInfo         *message);
@@ -137,6 +182,28 @@ Temporal__Api__Namespace__V1__NamespaceConfig *
 void   temporal__api__namespace__v1__namespace_config__free_unpacked
                      (Temporal__Api__Namespace__V1__NamespaceConfig *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry methods */
+void   temporal__api__namespace__v1__update_namespace_info__data_entry__init
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry         *message);
+/* Temporal__Api__Namespace__V1__UpdateNamespaceInfo methods */
+void   temporal__api__namespace__v1__update_namespace_info__init
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo         *message);
+size_t temporal__api__namespace__v1__update_namespace_info__get_packed_size
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message);
+size_t temporal__api__namespace__v1__update_namespace_info__pack
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__namespace__v1__update_namespace_info__pack_to_buffer
+                     (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Namespace__V1__UpdateNamespaceInfo *
+       temporal__api__namespace__v1__update_namespace_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
+                     (Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities_Closure)
@@ -145,11 +212,20 @@ typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities_Closure
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__Limits_Closure)
                  (const Temporal__Api__Namespace__V1__NamespaceInfo__Limits *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry_Closure)
+                 (const Temporal__Api__Namespace__V1__NamespaceInfo__DataEntry *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Namespace__V1__NamespaceInfo_Closure)
                  (const Temporal__Api__Namespace__V1__NamespaceInfo *message,
                   void *closure_data);
 typedef void (*Temporal__Api__Namespace__V1__NamespaceConfig_Closure)
                  (const Temporal__Api__Namespace__V1__NamespaceConfig *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry_Closure)
+                 (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Namespace__V1__UpdateNamespaceInfo_Closure)
+                 (const Temporal__Api__Namespace__V1__UpdateNamespaceInfo *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -160,7 +236,10 @@ typedef void (*Temporal__Api__Namespace__V1__NamespaceConfig_Closure)
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__limits__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__update_namespace_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__namespace__v1__update_namespace_info__data_entry__descriptor;
 
 PROTOBUF_C__END_DECLS
 

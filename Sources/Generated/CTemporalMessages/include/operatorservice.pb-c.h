@@ -26,6 +26,8 @@ typedef struct Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest__S
 typedef struct Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse;
 typedef struct Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest;
 typedef struct Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse;
+typedef struct Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest;
+typedef struct Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse;
 
 
 /* --- enums --- */
@@ -142,6 +144,27 @@ struct  Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse
 #define TEMPORAL__API__OPERATORSERVICE__V1__REMOVE_SEARCH_ATTRIBUTES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor) \
      }
+
+
+struct  Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *namespace_id;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__delete_namespace_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse
+{
+  ProtobufCMessage base;
+  char *deleted_namespace;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__delete_namespace_response__descriptor) \
+    , (char *)protobuf_c_empty_string }
 
 
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest methods */
@@ -270,6 +293,44 @@ Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *
 void   temporal__api__operatorservice__v1__remove_search_attributes_response__free_unpacked
                      (Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest methods */
+void   temporal__api__operatorservice__v1__delete_namespace_request__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest         *message);
+size_t temporal__api__operatorservice__v1__delete_namespace_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message);
+size_t temporal__api__operatorservice__v1__delete_namespace_request__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__delete_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *
+       temporal__api__operatorservice__v1__delete_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__delete_namespace_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse methods */
+void   temporal__api__operatorservice__v1__delete_namespace_response__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse         *message);
+size_t temporal__api__operatorservice__v1__delete_namespace_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message);
+size_t temporal__api__operatorservice__v1__delete_namespace_response__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__delete_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
+       temporal__api__operatorservice__v1__delete_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest_Closure)
@@ -302,6 +363,12 @@ typedef void (*Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest
 typedef void (*Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse_Closure)
                  (const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -309,6 +376,10 @@ typedef struct Temporal__Api__Operatorservice__V1__OperatorService_Service Tempo
 struct Temporal__Api__Operatorservice__V1__OperatorService_Service
 {
   ProtobufCService base;
+  void (*delete_namespace)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                           const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
+                           Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
+                           void *closure_data);
   void (*add_search_attributes)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
                                 const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *input,
                                 Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse_Closure closure,
@@ -329,9 +400,14 @@ void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__
     { &temporal__api__operatorservice__v1__operator_service__descriptor, protobuf_c_service_invoke_internal, NULL }
 #define TEMPORAL__API__OPERATORSERVICE__V1__OPERATOR_SERVICE__INIT(function_prefix__) \
     { TEMPORAL__API__OPERATORSERVICE__V1__OPERATOR_SERVICE__BASE_INIT,\
+      function_prefix__ ## delete_namespace,\
       function_prefix__ ## add_search_attributes,\
       function_prefix__ ## remove_search_attributes,\
       function_prefix__ ## list_search_attributes  }
+void temporal__api__operatorservice__v1__operator_service__delete_namespace(ProtobufCService *service,
+                                                                            const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
+                                                                            Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
+                                                                            void *closure_data);
 void temporal__api__operatorservice__v1__operator_service__add_search_attributes(ProtobufCService *service,
                                                                                  const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *input,
                                                                                  Temporal__Api__Operatorservice__V1__AddSearchAttributesResponse_Closure closure,
@@ -357,6 +433,8 @@ extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__add_
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__add_search_attributes_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_response__descriptor;
 extern const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -38,6 +38,15 @@ typedef struct Temporal__Api__Workflowservice__V1__DescribeNamespaceRequest Temp
 typedef struct Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse Temporal__Api__Workflowservice__V1__DescribeNamespaceResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ListNamespacesRequest Temporal__Api__Workflowservice__V1__ListNamespacesRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ListNamespacesResponse Temporal__Api__Workflowservice__V1__ListNamespacesResponse;
+typedef struct Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest;
+typedef struct Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry;
+typedef struct Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse;
+typedef struct Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest;
+typedef struct Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse;
+typedef struct Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest;
+typedef struct Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest;
 typedef struct Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest;
@@ -271,6 +280,110 @@ struct  Temporal__Api__Workflowservice__V1__ListNamespacesResponse
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_NAMESPACES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_namespaces_response__descriptor) \
     , 0,NULL, {0,NULL} }
+
+
+struct  Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__DATA_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__register_namespace_request__data_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *description;
+  char *owner_email;
+  Temporal__Api__Common__V1__Duration *workflow_execution_retention_period;
+  size_t n_clusters;
+  Temporal__Api__Replication__V1__ClusterReplicationConfig **clusters;
+  char *active_cluster_name;
+  size_t n_data;
+  Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry **data;
+  Temporal__Api__Enums__V1__ArchivalState history_archival_state;
+  Temporal__Api__Enums__V1__ArchivalState visibility_archival_state;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__register_namespace_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED }
+
+
+struct  Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__register_namespace_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Temporal__Api__Namespace__V1__UpdateNamespaceInfo *update_info;
+  Temporal__Api__Namespace__V1__NamespaceConfig *config;
+  Temporal__Api__Replication__V1__NamespaceReplicationConfig *replication_config;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_namespace_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, NULL, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Namespace__V1__NamespaceInfo *namespace_info;
+  Temporal__Api__Namespace__V1__NamespaceConfig *config;
+  Temporal__Api__Replication__V1__NamespaceReplicationConfig *replication_config;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_NAMESPACE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_namespace_response__descriptor) \
+    , NULL, NULL, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DEPRECATE_NAMESPACE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Temporal__Api__Common__V1__WorkflowExecution *workflow_execution;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DELETE_WORKFLOW_EXECUTION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor) \
+     }
 
 
 struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest
@@ -1943,6 +2056,161 @@ Temporal__Api__Workflowservice__V1__ListNamespacesResponse *
                       const uint8_t       *data);
 void   temporal__api__workflowservice__v1__list_namespaces_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry methods */
+void   temporal__api__workflowservice__v1__register_namespace_request__data_entry__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry         *message);
+/* Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest methods */
+void   temporal__api__workflowservice__v1__register_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest         *message);
+size_t temporal__api__workflowservice__v1__register_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message);
+size_t temporal__api__workflowservice__v1__register_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__register_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *
+       temporal__api__workflowservice__v1__register_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__register_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse methods */
+void   temporal__api__workflowservice__v1__register_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse         *message);
+size_t temporal__api__workflowservice__v1__register_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message);
+size_t temporal__api__workflowservice__v1__register_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__register_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *
+       temporal__api__workflowservice__v1__register_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__register_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest methods */
+void   temporal__api__workflowservice__v1__update_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest         *message);
+size_t temporal__api__workflowservice__v1__update_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message);
+size_t temporal__api__workflowservice__v1__update_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__update_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *
+       temporal__api__workflowservice__v1__update_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__update_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse methods */
+void   temporal__api__workflowservice__v1__update_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse         *message);
+size_t temporal__api__workflowservice__v1__update_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message);
+size_t temporal__api__workflowservice__v1__update_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__update_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *
+       temporal__api__workflowservice__v1__update_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__update_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest methods */
+void   temporal__api__workflowservice__v1__deprecate_namespace_request__init
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest         *message);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *
+       temporal__api__workflowservice__v1__deprecate_namespace_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__deprecate_namespace_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse methods */
+void   temporal__api__workflowservice__v1__deprecate_namespace_response__init
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse         *message);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__deprecate_namespace_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *
+       temporal__api__workflowservice__v1__deprecate_namespace_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__deprecate_namespace_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest methods */
+void   temporal__api__workflowservice__v1__delete_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest         *message);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__delete_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__delete_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse methods */
+void   temporal__api__workflowservice__v1__delete_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse         *message);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__delete_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__delete_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__delete_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
                       ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__start_workflow_execution_request__init
@@ -3792,6 +4060,33 @@ typedef void (*Temporal__Api__Workflowservice__V1__ListNamespacesRequest_Closure
 typedef void (*Temporal__Api__Workflowservice__V1__ListNamespacesResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__ListNamespacesResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest *message,
                   void *closure_data);
@@ -4315,6 +4610,22 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                   const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                   Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                   void *closure_data);
+  void (*register_namespace)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                             const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
+                             Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,
+                             void *closure_data);
+  void (*update_namespace)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                           const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
+                           Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse_Closure closure,
+                           void *closure_data);
+  void (*deprecate_namespace)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                              const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
+                              Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse_Closure closure,
+                              void *closure_data);
+  void (*delete_workflow_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                    const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
+                                    Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse_Closure closure,
+                                    void *closure_data);
 };
 typedef void (*Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *);
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
@@ -4373,7 +4684,11 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## pause_activity,\
       function_prefix__ ## unpause_activity,\
       function_prefix__ ## reset_activity,\
-      function_prefix__ ## update_activity_options  }
+      function_prefix__ ## update_activity_options,\
+      function_prefix__ ## register_namespace,\
+      function_prefix__ ## update_namespace,\
+      function_prefix__ ## deprecate_namespace,\
+      function_prefix__ ## delete_workflow_execution  }
 void temporal__api__workflowservice__v1__workflow_service__get_system_info(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__GetSystemInfoRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__GetSystemInfoResponse_Closure closure,
@@ -4578,6 +4893,22 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                                                                    Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
+                                                                              const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
+                                                                              Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,
+                                                                              void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
+                                                                            const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
+                                                                            Temporal__Api__Workflowservice__V1__UpdateNamespaceResponse_Closure closure,
+                                                                            void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
+                                                                               const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
+                                                                               Temporal__Api__Workflowservice__V1__DeprecateNamespaceResponse_Closure closure,
+                                                                               void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionResponse_Closure closure,
+                                                                                     void *closure_data);
 
 /* --- descriptors --- */
 
@@ -4591,6 +4922,15 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__desc
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_namespace_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_namespaces_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_namespaces_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_request__data_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_namespace_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_namespace_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor;

@@ -101,6 +101,13 @@ public final class Cluster {
     package var unreadyReasons: [String] { readiness.reasons }
     package var diskProblem: String? { disk.problem(node.clock.now) }
 
+    /// As `StateStore.inspect`.
+    package func inspectStore<Output>(_ query: (StateDatabase) throws(StorageError) -> Output) throws(StorageError)
+        -> Output?
+    {
+        try localGroup.store?.inspect(query)
+    }
+
     package func add(_ service: any GroupService) {
         services.append(service)
         readiness.services = services
@@ -178,6 +185,7 @@ public final class Cluster {
         writes.start()
         isStartingWrites = false
         answerCallers()
+        if node.phase != .stopped { for service in services { service.didTurn() } }
         stores.update()
         conditions.resume(now: now)
     }
@@ -197,7 +205,7 @@ public final class Cluster {
     private func hasCapacity(for message: Message, in group: RaftGroup) -> Bool {
         switch message.kind {
         case .propose: disk.fullDisk(of: group) == nil && !group.isAheadOfStore
-        case .append: !group.isAheadOfStore
+        case .append: !group.isAheadOfStore && !group.isBehindLog
         default: true
         }
     }

@@ -63,7 +63,7 @@ public struct NodeConfiguration: Sendable {
 
 /// What a node for development has beyond other nodes.
 package struct DevelopmentSettings: Sendable {
-    /// Further names of the one namespace.
+    /// They are registered before the first client is served.
     package var namespaces: [String] = []
     /// The numbers of their types, by name. They are registered before the first client is served.
     package var searchAttributes: [String: Int32] = [:]

@@ -43,13 +43,13 @@ package final class NodeContext {
         random = SeededRandom(seed: environment.randomSeed)
     }
 
-    func requestTurn() { turn?.request() }
+    package func requestTurn() { turn?.request() }
 
     /// The next tick calls `GroupService.reconcile`.
     package func reconcileSoon() { reconcileAt = 0 }
 
     /// Stops the node at once. What was acknowledged is on disk.
-    func stop(because error: NodeError) { onFailure(error) }
+    package func stop(because error: NodeError) { onFailure(error) }
 
     /// Unique in the cluster, because the incarnations of a node are.
     package func makeRequestID() -> String {

@@ -38,9 +38,9 @@ extension ClusterCommand {
                 address: address, disk: disk, work: loop.work, randomSeed: .random(in: .min ... .max))
             Console.out("✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID)")
             if let damage = recovery.runsLeftBehind {
-                Console.out("! Some ended runs are missing in the new cluster: \(damage)")
+                Console.out("! Runs that could not be read are missing in the new cluster: \(damage)")
                 Console.out(
-                    "  They are in the copy of the directory that you have made.")
+                    "  A backup, or the directory of another member, may have them.")
             }
             Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
             Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")

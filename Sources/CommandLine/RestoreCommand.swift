@@ -21,9 +21,10 @@ struct RestoreCommand: ParsableCommand {
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in
             let outcome = try await ClusterRestore.restore(
-                from, into: dataDirectory, address: address, machines: Node.machines(), disk: FileDisk(),
+                from, into: dataDirectory, address: address, machines: Node.machines { Console.error($0) },
+                disk: FileDisk(),
                 work: loop.work,
-                randomSeed: .random(in: .min ... .max))
+                randomSeed: .random(in: .min ... .max), report: { Console.error($0) })
             let new = outcome.identity
             Console.out(
                 "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "

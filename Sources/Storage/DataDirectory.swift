@@ -189,7 +189,8 @@ public final class DataDirectory {
     }
 
     /// A durable copy of `file` in this directory, to be dropped with `dropBackups`. Blocks.
-    public func copyBackup(_ file: String) throws(StorageError) -> String {
+    public func copyBackup(_ file: String, progress: (_ percent: Int) -> Void = { _ in }) throws(StorageError) -> String
+    {
         try dropBackups()
         let path = filePath(backupPath, "restored.sqlite")
         try onDisk { () throws(DiskError) in
@@ -205,6 +206,8 @@ public final class DataDirectory {
                 try source.readAll(into: &piece, at: offset, path: file)
                 try copy.write(piece, at: offset)
                 offset += UInt64(piece.count)
+                // Once for each 256 MiB.
+                if offset % (256 << 20) == 0 { progress(Int(offset * 100 / byteCount)) }
             }
             try copy.synchronizeData()
         }

@@ -26,6 +26,14 @@ final class GroupStores {
                 node.log(
                     .warning, "cannot bring the state store up to date", ["group": "\(group)", "error": "\(error)"])
             }
+            store.onCheckpoint = { [weak self] result in
+                guard let self, node.phase != .stopped, let group = groups[group] else { return }
+                switch result {
+                case .success(let index): compactLog(of: group, upTo: index)
+                case .failure(let error): node.stop(because: .storage(error))
+                }
+                node.requestTurn()
+            }
         }
     }
 
@@ -44,27 +52,26 @@ final class GroupStores {
     func update() {
         for group in groups {
             guard let store = stores[group.id], store.state == .idle else { continue }
-            let isHoldingLogUp = holdsLogUp(group)
+            let isHoldingLogUp = !store.needsCheckpoint && holdsLogUp(group)
             guard group.wantsStoring || isHoldingLogUp || store.isAwaited else { continue }
-            let batch = group.takeBatch()
-            let index = batch.head.metadata.index
-            store.write(batch) { [weak self] result in
-                guard let self, node.phase != .stopped else { return }
-                switch result {
-                case .success:
-                    node.metrics.stateBatchCount += 1
-                    let keepsEntries = !isHoldingLogUp && !disk.isFull
-                    let needed = neededIndex(group.id)
-                    durableLog.retain(group.id, after: needed)
-                    let end = group.didStore(
-                        upTo: index, keepsEntries: keepsEntries, held: isHoldingLogUp ? nil : needed,
-                        sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
-                    if let end { durableLog.compact(group.id, upTo: end) }
-                case .failure(let error):
-                    node.stop(because: .storage(error))
-                }
+            store.write(group.takeBatch()) { [node] result in
+                guard node.phase != .stopped else { return }
+                if case .failure(let error) = result { return node.stop(because: .storage(error)) }
+                node.metrics.stateBatchCount += 1
+                group.machine.didStore()
+                node.requestTurn()
             }
         }
+    }
+
+    private func compactLog(of group: RaftGroup, upTo index: LogIndex) {
+        let isHoldingLogUp = holdsLogUp(group)
+        let needed = neededIndex(group.id)
+        durableLog.retain(group.id, after: needed)
+        let end = group.didStore(
+            upTo: index, keepsEntries: !isHoldingLogUp && !disk.isFull, held: isHoldingLogUp ? nil : needed,
+            sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
+        if let end { durableLog.compact(group.id, upTo: end) }
     }
 
     /// The log is longer than it should be for the sake of entries of this group that the store could hold.

@@ -36,9 +36,11 @@ package protocol Group: AnyObject {
         completion: @escaping (Result<Void, CommandError>) -> Void)
     /// Calls back once this node's state is at least as new as everything acknowledged anywhere before this call.
     func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void)
-    /// Runs `query` on the store's thread, once the store has everything up to `index`.
+    /// Runs `query` on another thread, once the store has everything up to `index`.
+    /// - Parameter cancellation: nil for a short query. A long one never delays those, and ends when this is set.
     func readStore<Output: Sendable>(
-        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        after index: LogIndex, until cancellation: Cancellation?,
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void)
 }
 
@@ -46,6 +48,8 @@ package protocol Group: AnyObject {
 package protocol GroupService: AnyObject {
     /// The group may have applied entries, or have another leader.
     func didApply()
+    /// The turn has applied its entries, and their proposers have their answers.
+    func didTurn()
     /// A snapshot has replaced the machine's state: the entries in between were never applied here.
     func didInstallSnapshot()
     /// Called with each tick of Raft.
@@ -62,6 +66,7 @@ package protocol GroupService: AnyObject {
 
 extension GroupService {
     package func didApply() {}
+    package func didTurn() {}
     package func didInstallSnapshot() {}
     package func tick() {}
     package func reconcile(now: Nanoseconds) {}

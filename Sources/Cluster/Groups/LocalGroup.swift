@@ -9,7 +9,7 @@ final class LocalGroup: Group, RoutedGroup {
     private let peers: PeerTable
     private let disk: DiskMonitor
     private let time: ClusterTime
-    private let store: GroupStore?
+    let store: GroupStore?
 
     init(
         _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
@@ -57,6 +57,7 @@ final class LocalGroup: Group, RoutedGroup {
     ) {
         let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
         if let error = obstacle(toProposing: payload.count, byteCountMax) { return completion(.failure(error)) }
+        if let proposal { raft.machine.anticipate(proposal) }
         node.proposalSequence += 1
         let origin = ProposalID(node: node.id, incarnation: node.incarnation, sequence: node.proposalSequence)
         raft.proposals.add(
@@ -97,12 +98,13 @@ final class LocalGroup: Group, RoutedGroup {
     }
 
     func readStore<Output: Sendable>(
-        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        after index: LogIndex, until cancellation: Cancellation?,
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
         guard let store else { return completion(.failure(.closed)) }
-        store.read(after: index, query, completion: completion)
-        node.requestTurn()
+        store.read(after: index, until: cancellation, query, completion: completion)
+        if store.isAwaited { node.requestTurn() }
     }
 
     private var deadline: Nanoseconds { node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds) }

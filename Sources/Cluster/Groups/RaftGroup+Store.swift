@@ -24,6 +24,13 @@ extension RaftGroup {
             || unstoredByteCount >= limits.node.unstoredByteCountMax
     }
 
+    /// The machine waits for its store, and the log in memory must not grow meanwhile.
+    var isBehindLog: Bool {
+        !unapplied.isEmpty
+            && (log.lastIndex.rawValue >= appliedIndex.rawValue + limits.node.unstoredEntryCountMax
+                || unappliedByteCount >= limits.node.unstoredByteCountMax)
+    }
+
     /// What brings the state store from the last batch up to the applied index.
     func takeBatch() -> StateBatch {
         storedIndex = appliedIndex

@@ -1,3 +1,4 @@
+import DequeModule
 import RaftoralBase
 @_spi(Injected) import RaftoralRaft
 
@@ -45,6 +46,12 @@ final class RaftGroup {
     var storedIndex: LogIndex
     /// Data of the entries applied since.
     var unstoredByteCount: UInt64 = 0
+    /// What the core has handed out to be applied, and the machine cannot take yet. The first may be applied in part.
+    private(set) var unapplied: Deque<Message> = []
+    /// Data of the entries in the log that are not applied, about.
+    private(set) var unappliedByteCount: UInt64 = 0
+    /// The last entry that the machine has been shown ahead.
+    private var lookedAheadIndex: LogIndex = 0
     /// The end of the log that this life began with.
     let recoveredEnd: LogIndex
     /// What the core has been told to take, until the log says that it restarts after it.
@@ -244,7 +251,9 @@ final class RaftGroup {
     func takeTurn(now: Nanoseconds, _ carryOut: (Output) throws -> Void) rethrows {
         turnEntryCount = 0
         turnByteCount = 0
-        while core.hasReady, !hasAppliedItsShare {
+        var isFirst = true
+        while core.hasReady || isFirst && !unapplied.isEmpty, !hasAppliedItsShare {
+            isFirst = false
             // The spare values keep the capacity of their arrays.
             var (ready, output) = (Ready(), Output())
             swap(&ready, &spareReady)
@@ -264,20 +273,23 @@ final class RaftGroup {
             || turnByteCount >= limits.node.appliedByteCountPerTurnMax
     }
 
-    /// One Ready of the core. The committed entries in it are applied at once: the machine is memory only.
+    /// One Ready of the core. Committed entries are applied at once, as far as the machine has their state in memory.
     private func collect(_ ready: inout Ready, _ output: inout Output, now: Nanoseconds) {
-        core.takeReady(into: &ready)
-        for state in ready.readStates { confirmRead(state) }
-        for index in ready.messages.indices {
+        let hasReady = core.hasReady
+        if hasReady { core.takeReady(into: &ready) }
+        for state in ready.readStates where hasReady { confirmRead(state) }
+        for index in ready.messages.indices where hasReady {
             // Moved out, not copied.
             var message = Message(kind: .hup)
             swap(&message, &ready.messages[index])
             switch message.to {
             case .localAppendThread: output.writes.append(consume message)
-            case .localApplyThread: apply(message, &output)
+            case .localApplyThread: unapplied.append(consume message)
             default: output.messages.append(consume message)
             }
         }
+        // A snapshot that the core has taken has replaced the configuration, and is about to replace these entries.
+        while incoming == nil, let message = unapplied.first, apply(message, &output) { unapplied.removeFirst() }
         for completion in reads.takeReady(applied: appliedIndex) {
             output.answers.append(CallerAnswer(completion, .success(())))
         }
@@ -307,12 +319,19 @@ final class RaftGroup {
         reads.confirm(sequence, index: state.index)
     }
 
-    private func apply(_ message: Message, _ output: inout Output) {
-        turnEntryCount += UInt64(message.entries.count)
-        for entry in message.entries {
+    /// False: the machine cannot take all of its entries yet.
+    private func apply(_ message: Message, _ output: inout Output) -> Bool {
+        for entry in message.entries where entry.index > appliedIndex {
             invariant(entry.index == appliedIndex + 1, "entries are applied in order, each once")
             let before = configuration
-            apply(entry, &output)
+            guard apply(entry, &output) else {
+                lookAhead(after: entry.index)
+                return false
+            }
+            turnEntryCount += 1
+            unappliedByteCount =
+                entry.index == log.lastIndex
+                ? 0 : unappliedByteCount - min(unappliedByteCount, UInt64(entry.data.count))
             appliedIndex = entry.index
             appliedTerm = entry.term
             unstoredByteCount += UInt64(entry.data.count)
@@ -330,27 +349,44 @@ final class RaftGroup {
         } catch {
             invariantBroken("the core takes what it handed out to be applied: \(error)")
         }
+        return true
     }
 
-    private func apply(_ entry: Entry, _ output: inout Output) {
-        switch entry.kind {
-        case .normal: applyNormal(entry, &output)
-        case .confChange, .confChangeV2:
+    private func apply(_ entry: Entry, _ output: inout Output) -> Bool {
+        guard entry.kind == .normal else {
             let change = (try? ConfChange(decoding: entry.data)) ?? ConfChange(changes: [])
             configuration = core.applyConfChange(change)
             output.configurationChanged = true
+            return true
+        }
+        guard let (payload, applied, isOwn) = open(entry) else { return true }
+        let sequence = applied.origin.sequence
+        guard machine.apply(payload, applied, proposal: isOwn ? proposals.proposal(sequence) : nil) else {
+            return false
+        }
+        if isOwn, let completion = proposals.complete(sequence) {
+            output.answers.append(CallerAnswer(completion, .success(())))
+        }
+        return true
+    }
+
+    private func lookAhead(after index: LogIndex) {
+        lookedAheadIndex = max(lookedAheadIndex, index)
+        for message in unapplied where message.entries.last?.index ?? 0 > lookedAheadIndex {
+            for entry in message.entries where entry.index > lookedAheadIndex {
+                lookedAheadIndex = entry.index
+                guard entry.kind == .normal, let (payload, applied, isOwn) = open(entry) else { continue }
+                machine.lookAhead(payload, applied, proposal: isOwn ? proposals.proposal(applied.origin.sequence) : nil)
+            }
         }
     }
 
-    private func applyNormal(_ entry: Entry, _ output: inout Output) {
-        // A new leader's first entry is empty.
-        guard !entry.data.isEmpty, let envelope = try? ProposalEnvelope(decoding: entry.data) else { return }
+    /// Nil for the first entry of a new leader, which is empty.
+    private func open(_ entry: Entry) -> (payload: ArraySlice<UInt8>, AppliedEntry, isOwn: Bool)? {
+        guard !entry.data.isEmpty, let envelope = try? ProposalEnvelope(decoding: entry.data) else { return nil }
         let time = injectedClock?.wallMilliseconds ?? envelope.timeMilliseconds
         let applied = AppliedEntry(index: entry.index, timeMilliseconds: time, origin: envelope.origin)
-        let isOwn = envelope.origin.node == node && envelope.origin.incarnation == incarnation
-        machine.apply(envelope.payload, applied, proposal: isOwn ? proposals.proposal(envelope.origin.sequence) : nil)
-        guard isOwn, let completion = proposals.complete(envelope.origin.sequence) else { return }
-        output.answers.append(CallerAnswer(completion, .success(())))
+        return (envelope.payload, applied, envelope.origin.node == node && envelope.origin.incarnation == incarnation)
     }
 
     // MARK: - Durability
@@ -371,6 +407,7 @@ final class RaftGroup {
     func written(_ message: Message) throws(NodeError) -> [Message] {
         if let snapshot = message.snapshot { try install(snapshot) }
         log.append(message.entries)
+        for entry in message.entries { unappliedByteCount += UInt64(entry.data.count) }
         if let hardState = message.hardStateToWrite { log.setHardState(hardState) }
         if let observer {
             if let snapshot = message.snapshot?.metadata {

@@ -12,7 +12,15 @@ package struct AppliedEntry {
 /// The deterministic part of a group: the same entries give the same state on every node. The cluster knows only their bytes.
 package protocol StateMachine: AnyObject {
     /// - Parameter proposal: what this node gave to `Group.propose` with the payload. The machine leaves its result there.
-    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?)
+    /// - Returns: false if nothing has happened, because the entry needs state that is not in memory. It is offered again in
+    ///   later turns, while a `GroupService` reads that state.
+    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool
+    /// The entry waits behind one that could not be applied. What it needs can be read at the same time.
+    func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?)
+    /// This node has made the proposal. What it needs can be read while it is replicated.
+    func anticipate(_ proposal: AnyObject)
+    /// Applies an entry for a node that is stopped, and reads what it needs from the store. Blocks.
+    func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from database: StateDatabase?) throws(StorageError)
     /// The newest time that an entry came with, as far as the state records it.
     var newestMilliseconds: Int64 { get }
     /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
@@ -21,6 +29,8 @@ package protocol StateMachine: AnyObject {
     var wantsStoring: Bool { get }
     /// Adds what has changed since the last batch; everything, if the batch replaces the machine or the store has nothing yet.
     func fill(_ batch: inout StateBatch)
+    /// The batch that was filled last is durable, and reads of the store see it.
+    func didStore()
     /// Reads a store, on any thread, for `take`.
     var preparation: @Sendable (StoredState) throws -> PreparedState { get }
     func take(_ prepared: PreparedState)
@@ -32,7 +42,7 @@ package protocol StateMachine: AnyObject {
 
 /// The machines of all groups but that of the membership, and the tables in which they keep their state.
 package struct StateMachines {
-    let schema: StateSchema
+    package let schema: StateSchema
     let make: (GroupID) -> any StateMachine
 
     package init(schema: StateSchema, make: @escaping (GroupID) -> any StateMachine) {
@@ -50,11 +60,21 @@ package struct PreparedState: @unchecked Sendable {
 }
 
 extension StateMachine {
-    /// Applies an entry that nobody waits for. Entries that Raft appends have no envelope, and change nothing.
-    package func replay(_ data: [UInt8], at index: LogIndex) {
+    package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
+    package func anticipate(_ proposal: AnyObject) {}
+    package func didStore() {}
+
+    package func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from _: StateDatabase?)
+        throws(StorageError)
+    {
+        invariant(apply(payload, entry, proposal: nil), "the machine has all its state in memory")
+    }
+
+    /// Entries that Raft appends have no envelope, and change nothing.
+    package func replay(_ data: [UInt8], at index: LogIndex, from database: StateDatabase?) throws(StorageError) {
         guard let envelope = try? ProposalEnvelope(decoding: data) else { return }
         let entry = AppliedEntry(index: index, timeMilliseconds: envelope.timeMilliseconds, origin: envelope.origin)
-        apply(envelope.payload, entry, proposal: nil)
+        try replay(envelope.payload, entry, from: database)
     }
 
     /// The whole state, for a state store that begins with it.

@@ -40,10 +40,11 @@ final class MembershipMachine: StateMachine {
     /// Gets the result of this node's command.
     final class Proposal { var result: MembershipResult? }
 
-    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {
-        guard let command = try? MembershipCommand(decoding: Array(payload)) else { return }
+    func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool {
+        guard let command = try? MembershipCommand(decoding: Array(payload)) else { return true }
         let result = apply(command)
         (proposal as? Proposal)?.result = result
+        return true
     }
 
     func apply(_ command: MembershipCommand) -> MembershipResult {

@@ -22,6 +22,7 @@ final class BackupServer {
     private let membership: MembershipMachine
     private var current: Backup?
     private var isMaking = false
+    private var progress = ImageProgress()
     private var isClosed = false
 
     init(
@@ -41,6 +42,10 @@ final class BackupServer {
         router.serve { (call, _: BeginBackupRequest) in
             self.begin(isCancelled: { call.isCancelled }, completion: { call.complete($0) })
         }
+        router.serve { (call, _: GetBackupProgressRequest) in
+            let made = self.isMaking ? self.progress : ImageProgress()
+            call.respond(GetBackupProgressResponse(copiedByteCount: made.copiedByteCount, byteCount: made.byteCount))
+        }
         router.serve { call, request in self.read(request) { call.complete($0) } }
         router.serve { call, request in call.respond(self.end(request)) }
     }
@@ -58,7 +63,7 @@ final class BackupServer {
                             "node \(node.id) has a backup for somebody else: try again in a minute, or ask another node"
                     )))
         }
-        isMaking = true
+        (isMaking, progress) = (true, ImageProgress())
         // The membership comes second, so that it has every node that has proposed anything in the backup.
         group.readBarrier { [self] result in
             if case .failure(let failure) = result { return refuse(failure.status, completion) }
@@ -83,7 +88,9 @@ final class BackupServer {
         let info = BackupInfo(
             clusterID: node.clusterID, node: node.id, program: Version.text,
             createdMilliseconds: node.clock.wallMilliseconds, directory: membership.state.encoded())
-        stores.makeImage(of: group.id, at: path) {
+        stores.makeImage(of: group.id, at: path) { [weak self] in
+            self?.progress = $0
+        } prepare: {
             [schema = stores.schema, disk = node.environment.disk] () throws(StorageError) in
             try BackupFile.make(of: path, info: info, schema: schema, disk: disk)
         } completion: { [weak self, environment = node.environment] result in

@@ -9,12 +9,38 @@ struct MadeImage: Sendable {
     var checksum: UInt32
 }
 
+struct ImageProgress {
+    var copiedByteCount: UInt64 = 0
+    var byteCount: UInt64 = 0
+    /// Nil until all is copied.
+    var index: LogIndex?
+}
+
+/// Logs how far long work on a group's state has come, every few seconds.
+final class ProgressReport {
+    private let what: StaticString
+    private let group: GroupID
+    private let node: NodeContext
+    private var reportedAt: Nanoseconds
+
+    init(_ what: StaticString, of group: GroupID, _ node: NodeContext) {
+        (self.what, self.group, self.node, reportedAt) = (what, group, node, node.clock.now)
+    }
+
+    func update(_ doneByteCount: UInt64, of byteCount: UInt64) {
+        guard node.clock.now >= reportedAt + .seconds(5) else { return }
+        reportedAt = node.clock.now
+        let percent = Int(100 * Double(doneByteCount) / Double(max(1, byteCount)))
+        node.log(.info, what, ["group": "\(group)", "percent": "\(percent)", "bytes": "\(byteCount)"])
+    }
+}
+
 extension GroupStores {
     /// Brings the state store up to what the group has applied now, or further, and copies it to `path`, at a bounded
     /// rate and without holding up the loop. After a failure nothing is left there. `prepare` changes the copy before it
-    /// is measured, on another thread.
+    /// is measured, on another thread. `progress` hears of each piece; with the last one, of the index that the image holds.
     func makeImage(
-        of group: GroupID, at path: String,
+        of group: GroupID, at path: String, progress: @escaping (ImageProgress) -> Void,
         prepare: @escaping @Sendable () throws(StorageError) -> Void = {},
         completion: @escaping (Result<MadeImage, StorageError>) -> Void
     ) {
@@ -23,7 +49,13 @@ extension GroupStores {
             let store: GroupStore
             do throws(StorageError) { store = try result.get() } catch { return completion(.failure(error)) }
             let image = StateImage(path, disk: node.environment.disk)
-            advance(image, of: store, Pacer()) { [weak self] result in
+            let report = ProgressReport("copying the state", of: group, node)
+            let didCopy = { (index: LogIndex?) in
+                let (all, left) = image.progress
+                report.update(all - min(all, left), of: all)
+                progress(ImageProgress(copiedByteCount: all - min(all, left), byteCount: all, index: index))
+            }
+            advance(image, of: store, Pacer(), didCopy) { [weak self] result in
                 guard let self else { return }
                 switch result {
                 case .success(let head): measure(path, head, prepare, completion)
@@ -34,7 +66,7 @@ extension GroupStores {
     }
 
     private func advance(
-        _ image: StateImage, of store: GroupStore, _ pacer: Pacer,
+        _ image: StateImage, of store: GroupStore, _ pacer: Pacer, _ didCopy: @escaping (LogIndex?) -> Void,
         completion: @escaping (Result<StateHead, StorageError>) -> Void
     ) {
         var pacer = pacer
@@ -44,8 +76,9 @@ extension GroupStores {
         let step = { [weak self] in
             guard let self else { return }
             store.advance(image, byteCount: Int(byteCount)) { [weak self] result in
+                if case .success(let head) = result { didCopy(head?.metadata.index) }
                 switch result {
-                case .success(nil): self?.advance(image, of: store, pacer, completion: completion)
+                case .success(nil): self?.advance(image, of: store, pacer, didCopy, completion: completion)
                 case .success(let head?): completion(.success(head))
                 case .failure(let error): completion(.failure(error))
                 }

@@ -19,6 +19,7 @@ final class SnapshotReceiver {
         /// The receiver is in use on another thread.
         var isWorking = false
         var isGivenUp = false
+        var report: ProgressReport?
 
         init(
             _ message: Message, _ metadata: SnapshotMetadata, _ reference: ImageReference, _ receiver: ImageReceiver,
@@ -109,6 +110,7 @@ final class SnapshotReceiver {
             disk: node.environment.disk)
         let fetch = Fetch(message, snapshot.metadata, reference, receiver, now: now)
         fetches[group.id] = fetch
+        fetch.report = ProgressReport("fetching the state", of: group.id, node)
         node.log(
             .debug, "fetches the state",
             [
@@ -163,6 +165,7 @@ final class SnapshotReceiver {
             fetch.offset += UInt64(piece.count)
             node.metrics.images.fetchedBytes += UInt64(piece.count)
             fetch.lastProgress = now
+            fetch.report?.update(fetch.offset, of: fetch.reference.byteCount)
             next(fetch, group)
         }
     }

@@ -32,7 +32,7 @@ final class SnapshotSender {
     private let catchUps: CatchUpSender
     /// Oldest first.
     private var images = FlatMap<GroupID, [Image]>()
-    private var making: Set<GroupID> = []
+    private var making: [GroupID: ImageProgress] = [:]
     private var retryAt: [GroupID: Nanoseconds] = [:]
     /// When each got an offer, or fetched something, for the last time.
     private var receivers: [Receiver: Nanoseconds] = [:]
@@ -65,13 +65,15 @@ final class SnapshotSender {
     }
 
     private func make(of group: RaftGroup) {
-        guard !isClosed, !making.contains(group.id), now >= retryAt[group.id] ?? 0 else { return }
-        making.insert(group.id)
+        guard !isClosed, making[group.id] == nil, now >= retryAt[group.id] ?? 0 else { return }
+        making[group.id] = ImageProgress()
         let id = UInt64.random(in: 1...(.max >> 1), using: &node.random)
         let path = "\(stores.directory.backupPath)/\(group.id)-\(id).image"
-        stores.makeImage(of: group.id, at: path) { [weak self, environment = node.environment] result in
+        stores.makeImage(of: group.id, at: path) { [weak self] in
+            self?.making[group.id] = $0
+        } completion: { [weak self, environment = node.environment] result in
             guard let self, !isClosed else { return FileServer.remove(path, environment) }
-            making.remove(group.id)
+            making[group.id] = nil
             node.log.attempted(result, "cannot make an image of the state", of: group.id)
             switch result {
             case .success(let made): take(made, id, path, of: group)
@@ -101,7 +103,9 @@ final class SnapshotSender {
 
     /// Nodes that fetch an image or catch up need the log after this index.
     func oldestIndex(of group: GroupID) -> LogIndex? {
-        (catchUps.startIndexes(of: group) + (images[group]?.map(\.metadata.index) ?? [])).min()
+        // The checksum of a large image takes a while.
+        let held = (images[group]?.map(\.metadata.index) ?? []) + [making[group]?.index].compactMap { $0 }
+        return (catchUps.startIndexes(of: group) + held).min()
     }
 
     // MARK: - Who gets them

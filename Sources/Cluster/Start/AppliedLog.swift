@@ -34,7 +34,7 @@ struct AppliedLog {
     }
 
     /// As when the node ran, but that all entries count.
-    mutating func apply(_ log: RecoveredGroup, _ limits: RaftLimits) throws(NodeError) {
+    mutating func apply(_ log: RecoveredGroup, _ limits: RaftLimits, from database: StateDatabase?) throws(NodeError) {
         hardState = log.hardState
         guard log.start.index <= last.index else {
             throw .cannotRestore(
@@ -47,7 +47,11 @@ struct AppliedLog {
         guard log.start == snapshot || atSnapshot == snapshot.term else { return }
         let core = try core(limits)
         for entry in log.entries where entry.index > snapshot.index {
-            if entry.kind == .normal { machine.replay(entry.data, at: entry.index) }
+            if entry.kind == .normal {
+                try onStorage { [machine] () throws(StorageError) in
+                    try machine.replay(entry.data, at: entry.index, from: database)
+                }
+            }
             if entry.kind != .normal, let change = try? ConfChange(decoding: entry.data) {
                 configuration = core.applyConfChange(change)
             }

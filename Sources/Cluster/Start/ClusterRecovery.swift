@@ -32,7 +32,7 @@ public final class ClusterRecovery {
     }
 
     public let report: Report
-    /// Why `carryOut` has left runs behind that ended so long ago that only the state store had them: a damaged store.
+    /// The damage of the state store, if `carryOut` has met any. It has left the runs behind that cannot be read.
     public private(set) var runsLeftBehind: StorageError?
     private let dataDirectory: DataDirectory
     private let identity: NodeIdentity
@@ -113,14 +113,10 @@ public final class ClusterRecovery {
         let metadata = SnapshotMetadata(index: group.last.index, term: group.last.term, confState: group.configuration)
         var batch = StateBatch(head: StateHead(metadata: metadata, digest: group.digest))
         group.machine.fill(&batch)
-        do throws(StorageError) {
+        runsLeftBehind = try onStorage { () throws(StorageError) in
             try StateStore.carryEvictedRows(
                 of: group.group, from: dataDirectory.statePath, to: next.statePath, batch, schema: schema, disk: disk,
                 limits: limits.state)
-        } catch {
-            // What runs and what is remembered is worth more than what ended long ago.
-            guard case .damaged = error else { throw .storage(error) }
-            runsLeftBehind = error
         }
     }
 
@@ -152,7 +148,7 @@ public final class ClusterRecovery {
             } else {
                 try recovered.take(snapshot)
             }
-            try recovered.apply(logs[group] ?? RecoveredGroup(), limits.raft)
+            try recovered.apply(logs[group] ?? RecoveredGroup(), limits.raft, from: stored?.database)
             found.append(recovered)
         }
         return found

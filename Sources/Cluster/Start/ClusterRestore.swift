@@ -15,7 +15,7 @@ public enum ClusterRestore {
     package static func restore(
         _ file: String, into path: String, address: HostPort, machines: StateMachines, disk: any Disk, work: any Work,
         randomSeed: UInt64,
-        limits: Limits = Limits()
+        limits: Limits = Limits(), report: (String) -> Void = { _ in }
     ) async throws(NodeError) -> Outcome {
         let directory = try onStorage { () throws(StorageError) in try DataDirectory.open(path, disk: disk) }
         defer { directory.close() }
@@ -25,8 +25,9 @@ public enum ClusterRestore {
         }
         var random = SeededRandom(seed: randomSeed)
         let group = GroupID.firstWorkflows
-        let copy = try copy(file, directory)
+        let copy = try copy(file, directory, report)
         defer { try? directory.dropBackups() }
+        report("checking every page of the backup")
         let (state, info) = try read(file, copy, group, machines.schema, disk)
         let machine = machines.make(group)
         let old: MembershipState
@@ -57,7 +58,7 @@ public enum ClusterRestore {
         nobody.groups = []
         try onStorage { () throws(StorageError) in try directory.saveIdentity(nobody) }
         let next = try onStorage { () throws(StorageError) in try directory.prepareNextData() }
-        // Ended runs that the machine has forgotten are only in the backup.
+        // The runs stay in the file.
         try onStorage { () throws(StorageError) in
             try BackupFile.makeStore(of: copy, group: group, in: next.statePath, schema: machines.schema, disk: disk)
         }
@@ -67,9 +68,11 @@ public enum ClusterRestore {
     }
 
     /// SQLite may write to what it opens.
-    private static func copy(_ file: String, _ directory: DataDirectory) throws(NodeError) -> String {
+    private static func copy(_ file: String, _ directory: DataDirectory, _ report: (String) -> Void) throws(NodeError)
+        -> String
+    {
         do throws(StorageError) {
-            return try directory.copyBackup(file)
+            return try directory.copyBackup(file) { report("copying the backup: \($0) %") }
         } catch {
             throw cannotUse(file, error)
         }

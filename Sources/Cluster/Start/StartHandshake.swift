@@ -17,7 +17,7 @@ struct StartHandshake {
     /// The members of the cluster with all entries of the directory's log, committed or not: where to ask, nothing else.
     static func members(_ membership: MembershipMachine, _ entries: [Entry]) -> [MembershipRecord] {
         let latest = MembershipMachine(membership.state)
-        for entry in entries where entry.kind == .normal { latest.replay(entry.data, at: entry.index) }
+        for entry in entries where entry.kind == .normal { try? latest.replay(entry.data, at: entry.index, from: nil) }
         return latest.state.members
     }
 

@@ -27,7 +27,10 @@ struct CheckpointMark: Equatable {
     /// Durable when it returns: the log of the store at `path` is about to be copied into it. Without a log, or with an
     /// empty one, there is nothing to mark. Blocks.
     /// - Parameter frameCount: the pages in the log that are committed; nil for all that it holds.
-    static func save(for path: String, frameCount: Int?, _ disk: any Disk) throws(StorageError) {
+    /// - Parameter written: the checksum of the log up to some end, if it is known.
+    static func save(for path: String, frameCount: Int?, written: (end: UInt64, checksum: UInt32)?, _ disk: any Disk)
+        throws(StorageError)
+    {
         let logPath = path + StateDatabase.writeAheadSuffix
         guard let log = try open(logPath, disk, .readWrite) else { return }
         defer { log.close() }
@@ -35,9 +38,12 @@ struct CheckpointMark: Equatable {
         if let frameCount { byteCount = min(byteCount, UInt64(logHeaderByteCount + frameCount * frameByteCount)) }
         guard byteCount > UInt64(logHeaderByteCount) else { return }
         try onDisk { () throws(DiskError) in try log.synchronizeData() }
+        let sum =
+            if let written, written.end == byteCount { written.checksum } else {
+                try checksum(of: log, logPath, upTo: byteCount)
+            }
         let mark = CheckpointMark(
-            header: try read(log, logPath, 0..<UInt64(logHeaderByteCount)), byteCount: byteCount,
-            checksum: try checksum(of: log, logPath, upTo: byteCount))
+            header: try read(log, logPath, 0..<UInt64(logHeaderByteCount)), byteCount: byteCount, checksum: sum)
         try onDisk { () throws(DiskError) in try write(mark.encoded(), to: path + suffix, disk) }
     }
 

@@ -18,12 +18,18 @@ package final class GroupStore {
     private var isClosed = false
     /// Batches of before the last image are over.
     private var imageCount = 0
+    private var imageIndex: LogIndex = 0
     /// Of the newest batch that is durable.
     private var writtenIndex: LogIndex
     private var waiters: [(index: LogIndex, completion: (Result<Void, StorageError>) -> Void)] = []
 
     /// Why a batch found no room, once for each such batch; nil once it has found some.
     package var onSpace: (StorageError?) -> Void = { _ in }
+
+    /// The database itself holds everything up to this index, so the log before it may go. After a failure the node has to stop.
+    package var onCheckpoint: (Result<LogIndex, StorageError>) -> Void = { _ in }
+    /// Batches are durable in the journal only.
+    package private(set) var needsCheckpoint = false
 
     private let fullDiskRetry: Nanoseconds
 
@@ -35,6 +41,7 @@ package final class GroupStore {
         self.writtenIndex = writtenIndex
         self.clock = clock
         self.fullDiskRetry = fullDiskRetry
+        store.onScansEnded = { [weak self] in self?.checkpointIfPossible() }
     }
 
     /// Precondition: idle. A full disk only delays it.
@@ -52,8 +59,12 @@ package final class GroupStore {
             guard case .failure(.noSpace(let error)) = result else {
                 state = .idle
                 if !isFirst { onSpace(nil) }
-                if case .success = result { didWrite(upTo: batch.head.metadata.index) }
-                return completion(result)
+                guard case .success = result else { return completion(result) }
+                needsCheckpoint = true
+                completion(result)
+                // Lists that have waited for the batch begin before the checkpoint, and put it off.
+                didWrite(upTo: batch.head.metadata.index)
+                return checkpointIfPossible()
             }
             state = .full
             if isFirst { onSpace(.noSpace(error)) }
@@ -64,10 +75,36 @@ package final class GroupStore {
         }
     }
 
+    private func checkpointIfPossible() {
+        if needsCheckpoint, state == .idle, !isClosed, !store.isScanning { attemptCheckpoint(isFirst: true) }
+    }
+
+    private func attemptCheckpoint(isFirst: Bool) {
+        guard !store.isScanning else { return retryCheckpoint() }
+        state = .writing
+        store.checkpoint { [weak self, imageCount] result in
+            guard let self, !isClosed, imageCount == self.imageCount else { return }
+            guard case .failure(.noSpace(let error)) = result else {
+                (state, needsCheckpoint) = (.idle, false)
+                if !isFirst { onSpace(nil) }
+                return onCheckpoint(result.map { writtenIndex })
+            }
+            state = .full
+            if isFirst { onSpace(.noSpace(error)) }
+            failWaiters(.noSpace(error))
+            retryCheckpoint()
+        }
+    }
+
+    private func retryCheckpoint() {
+        retry = clock.schedule(after: fullDiskRetry) { [weak self] in self?.attemptCheckpoint(isFirst: false) }
+    }
+
     /// The image at `path`, as of `index`, takes the place of the store and of every batch before it. A full disk only
     /// delays it.
     package func adopt(_ path: String, index: LogIndex, completion: @escaping (Result<Void, StorageError>) -> Void) {
-        imageCount += 1
+        (imageCount, imageIndex) = (imageCount + 1, index)
+        needsCheckpoint = false
         retry?.cancel()
         if state == .full { onSpace(nil) }
         attemptToAdopt(path, index, isFirst: true, completion)
@@ -118,15 +155,24 @@ package final class GroupStore {
         for waiter in failed { waiter.completion(.failure(error)) }
     }
 
-    /// As `StateStore.read`, once the store has everything up to `index`.
+    /// As `StateStore.read`, once the store has everything up to `index`, and the newest image.
     package func read<Output: Sendable>(
-        after index: LogIndex, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        after index: LogIndex, until cancellation: Cancellation?,
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
-        whenWritten(upTo: index) { [store] result in
+        whenWritten(upTo: max(index, imageIndex)) { [weak self] result in
             if case .failure(let error) = result { return completion(.failure(error)) }
-            store.read(query, completion: completion)
+            guard let self else { return completion(.failure(.closed)) }
+            store.read(until: cancellation, query, completion: completion)
         }
+    }
+
+    /// As `StateStore.inspect`.
+    package func inspect<Output>(_ query: (StateDatabase) throws(StorageError) -> Output) throws(StorageError)
+        -> Output?
+    {
+        state == .adopting ? nil : try store.inspect(query)
     }
 
     /// As `StateStore.advance`.

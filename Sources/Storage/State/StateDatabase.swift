@@ -4,7 +4,7 @@ import RaftoralBase
 
 /// One connection to a SQLite database over a `StateVFS`. Used by one thread at a time.
 package final class StateDatabase {
-    let path: String
+    package let path: String
     let vfs: StateVFS
     private let disk: any Disk
     private let journal: Journal
@@ -23,28 +23,26 @@ package final class StateDatabase {
     }
 
     /// Opens the database, and creates it when it is missing.
+    /// - Parameter hasReaders: other connections will read it.
     init(
-        _ path: String, disk: any Disk, cacheByteCount: Int, journal: Journal = .writeAhead
+        _ path: String, disk: any Disk, cacheByteCount: Int, journal: Journal = .writeAhead, hasReaders: Bool = false
     ) throws(StorageError) {
         self.path = path
         self.disk = disk
         self.journal = journal
-        vfs = StateVFS(disk: disk)
+        vfs = StateVFS(disk: disk, journalIndex: hasReaders ? JournalIndex() : nil)
         if journal == .writeAhead { try CheckpointMark.check(path, disk) }
         try rewriteAheadLog(disk)
-        let flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX
         do throws(StorageError) {
-            // SQLite reads a name that begins with "file:" as a URI, and ":memory:" as no file at all.
-            let isSpecial = path.hasPrefix("file:") || path.hasPrefix(":")
-            try check(sqlite3_open_v2(isSpecial ? "./" + path : path, &connection, flags, vfs.name))
-            sqlite3_extended_result_codes(connection, 1)
-            // One connection: no shared memory is needed for the log beside the database. Before anything reads it.
-            try run("PRAGMA locking_mode = EXCLUSIVE")
+            try open(SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE)
+            // A single connection needs no shared memory for the log beside the database. Before anything reads it.
+            if !hasReaders { try run("PRAGMA locking_mode = EXCLUSIVE") }
             var reserved = Int32(StateVFS.reservedByteCount)
             try check(sqlite3_file_control(connection, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved))
             try run("PRAGMA page_size = \(StateVFS.pageByteCount)")
-            try run("PRAGMA cache_size = -\(max(64, cacheByteCount / 1024))")
-            try run("PRAGMA temp_store = MEMORY")
+            try configureMemory(cacheByteCount)
+            // Only a file without tables can be given this mode ("PRAGMA Statements", auto_vacuum).
+            if journal == .writeAhead, try number("PRAGMA page_count") == 0 { try run("PRAGMA auto_vacuum = 2") }
             try run("PRAGMA journal_mode = \(journal == .writeAhead ? "WAL" : "OFF")")
             try run("PRAGMA synchronous = FULL")
             try run("PRAGMA wal_autocheckpoint = 0")
@@ -55,9 +53,38 @@ package final class StateDatabase {
         }
     }
 
+    /// Opens another connection to a database that has readers. It has to be closed before that of the writer.
+    init(reading path: String, disk: any Disk, _ index: JournalIndex?, cacheByteCount: Int) throws(StorageError) {
+        (self.path, self.disk, journal) = (path, disk, .none)
+        vfs = StateVFS(disk: disk, journalIndex: index)
+        do throws(StorageError) {
+            try open(SQLITE_OPEN_READONLY)
+            raftoral_sqlite_keep_log(connection)
+            try configureMemory(cacheByteCount)
+        } catch {
+            close()
+            throw error
+        }
+    }
+
+    private func open(_ flags: Int32) throws(StorageError) {
+        try check(sqlite3_open_v2(Self.plain(path), &connection, flags | SQLITE_OPEN_NOMUTEX, vfs.name))
+        sqlite3_extended_result_codes(connection, 1)
+        // A checkpoint waits for the short reads that are under way.
+        sqlite3_busy_timeout(connection, .max)
+    }
+
+    /// SQLite reads a name that begins with "file:" as a URI, and ":memory:" as no file at all.
+    static func plain(_ path: String) -> String { path.hasPrefix("file:") || path.hasPrefix(":") ? "./" + path : path }
+
+    private func configureMemory(_ cacheByteCount: Int) throws(StorageError) {
+        try run("PRAGMA cache_size = -\(max(64, cacheByteCount / 1024)); PRAGMA temp_store = MEMORY")
+    }
+
     deinit { close() }
 
     var isOpen: Bool { connection != nil }
+    var journalByteCount: Int { (loggedPageCount ?? 0) * CheckpointMark.frameByteCount }
 
     package func close() {
         statements = [:]
@@ -81,7 +108,7 @@ package final class StateDatabase {
     }
 
     private func markCheckpoint() throws(StorageError) {
-        try CheckpointMark.save(for: path, frameCount: loggedPageCount, disk)
+        try CheckpointMark.save(for: path, frameCount: loggedPageCount, written: vfs.journalSum, disk)
     }
 
     /// What an earlier life wrote and could not synchronize can be read and is not on the disk: it is written once more
@@ -127,14 +154,14 @@ package final class StateDatabase {
     package func run(_ sql: String) throws(StorageError) { try check(sqlite3_exec(connection, sql, nil, nil, nil)) }
 
     /// What was committed is in the database itself afterwards, and the log beside it is empty.
-    func checkpoint() throws(StorageError) {
+    package func checkpoint() throws(StorageError) {
         try markCheckpoint()
         try check(sqlite3_wal_checkpoint_v2(connection, nil, SQLITE_CHECKPOINT_TRUNCATE, nil, nil))
         loggedPageCount = 0
     }
 
     /// Runs `body` in a transaction: all of it holds, or nothing.
-    func transaction(_ body: () throws(StorageError) -> Void) throws(StorageError) {
+    package func transaction(_ body: () throws(StorageError) -> Void) throws(StorageError) {
         try run("BEGIN IMMEDIATE")
         do throws(StorageError) {
             try body()
@@ -147,13 +174,45 @@ package final class StateDatabase {
         }
     }
 
-    func statement(_ sql: String) throws(StorageError) -> StateStatement {
+    /// Runs `body`, which sees the database as it is at one moment. Its statements fail once `cancellation` is set.
+    func reading<Output>(
+        until cancellation: Cancellation? = nil, _ body: (StateDatabase) throws(StorageError) -> Output
+    ) throws(StorageError) -> Output {
+        try execute("BEGIN")
+        if let cancellation {
+            sqlite3_progress_handler(
+                connection, 2_000,
+                { $0.map { Unmanaged<Cancellation>.fromOpaque($0).takeUnretainedValue().isSet } == true ? 1 : 0 },
+                Unmanaged.passUnretained(cancellation).toOpaque())
+        }
+        defer {
+            withExtendedLifetime(cancellation) { sqlite3_progress_handler(connection, 0, nil, nil) }
+            // A statement that is not reset would keep the transaction open, and checkpoints out.
+            var next = sqlite3_next_stmt(connection, nil)
+            while let open = next {
+                sqlite3_reset(open)
+                next = sqlite3_next_stmt(connection, open)
+            }
+            try? execute("ROLLBACK")
+        }
+        return try body(self)
+    }
+
+    /// `sql` is a constant: the connection keeps the statement.
+    package func statement(_ sql: String) throws(StorageError) -> StateStatement {
         if let known = statements[sql] { return known }
+        let statement = try prepare(sql)
+        statements[sql] = statement
+        return statement
+    }
+
+    /// A statement that is not kept. It must not outlive the piece of work.
+    package func prepare(_ sql: String, _ values: [StateValue] = []) throws(StorageError) -> StateStatement {
         var prepared: OpaquePointer?
         try check(sqlite3_prepare_v2(connection, sql, -1, &prepared, nil))
         guard let prepared else { throw refused(SQLITE_MISUSE) }
         let statement = StateStatement(prepared, database: self)
-        statements[sql] = statement
+        try statement.bind(values)
         return statement
     }
 
@@ -184,14 +243,45 @@ package final class StateDatabase {
     }
 
     /// One number; 0 when the query has no row.
-    package func number(_ sql: String) throws(StorageError) -> Int64 {
-        let statement = try statement(sql)
-        try statement.bind([])
-        defer { statement.reset() }
-        return try statement.step() ? statement.integer(0) : 0
+    package func number(_ sql: String, _ values: StateValue...) throws(StorageError) -> Int64 {
+        try first(sql, values) { $0.integer(0) } ?? 0
     }
 
-    fileprivate func check(_ result: Int32) throws(StorageError) {
+    /// What `body` makes of the first row; nil when the query has none.
+    package func first<Value>(
+        _ sql: String, _ values: [StateValue] = [], _ body: (StateStatement) -> Value
+    ) throws(StorageError) -> Value? {
+        let statement = try statement(sql)
+        try statement.bind(values)
+        defer { statement.reset() }
+        return try statement.step() ? body(statement) : nil
+    }
+
+    package func hasTable(_ name: String) throws(StorageError) -> Bool {
+        try number("SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?", .text(name)) > 0
+    }
+
+    /// The size of the file, once the journal has been copied into it.
+    package var byteCount: UInt64 {
+        get throws(StorageError) { UInt64(max(0, try number("PRAGMA page_count"))) * UInt64(StateVFS.pageByteCount) }
+    }
+
+    /// Refuses work that needs more disk space than is free.
+    package func requireSpace(for byteCount: UInt64, to purpose: String) throws(StorageError) {
+        try StateFiles.requireSpace(for: byteCount, at: path, disk, to: purpose)
+    }
+
+    /// Returns some free pages to the file system once they are a quarter of the file. True: it has more to return.
+    package func shrink() throws(StorageError) -> Bool {
+        let keptCount = max(256, try number("PRAGMA page_count") / 4)
+        guard try number("PRAGMA freelist_count") > keptCount, try number("PRAGMA auto_vacuum") > 0 else {
+            return false
+        }
+        try run("PRAGMA incremental_vacuum(4096)")
+        return true
+    }
+
+    func check(_ result: Int32) throws(StorageError) {
         guard result != SQLITE_OK, result != SQLITE_ROW, result != SQLITE_DONE else { return }
         throw refused(result)
     }
@@ -201,6 +291,7 @@ package final class StateDatabase {
         let reason = connection.map { String(cString: sqlite3_errmsg($0)) } ?? "error \(result)"
         switch result & 0xFF {
         case SQLITE_CORRUPT, SQLITE_NOTADB: return .damaged(file: path, offset: 0, reason: reason)
+        case SQLITE_INTERRUPT: return .closed
         case SQLITE_FULL:
             return .noSpace(DiskError(kind: .noSpace, operation: "write", path: path, reason: reason))
         default: return .disk(DiskError(kind: .io, operation: "use", path: path, reason: reason))
@@ -240,6 +331,8 @@ final class DatabaseCopy {
         }
     }
 
+    var leftByteCount: UInt64 { UInt64(max(0, sqlite3_backup_remaining(backup))) * UInt64(StateVFS.pageByteCount) }
+
     func end() {
         sqlite3_backup_finish(backup)
         backup = nil
@@ -247,84 +340,4 @@ final class DatabaseCopy {
     }
 
     deinit { end() }
-}
-
-/// A value of a column.
-package enum StateValue: Sendable {
-    case integer(Int64)
-    case text(String)
-    case bytes([UInt8])
-    case null
-
-    package static func number(_ value: UInt64) -> StateValue { .integer(Int64(bitPattern: value)) }
-}
-
-/// A prepared statement. Belongs to its database and ends with it.
-package final class StateStatement {
-    private let statement: OpaquePointer
-    private unowned let database: StateDatabase
-
-    fileprivate init(_ statement: OpaquePointer, database: StateDatabase) {
-        self.statement = statement
-        self.database = database
-    }
-
-    deinit { sqlite3_finalize(statement) }
-
-    func reset() { sqlite3_reset(statement) }
-
-    /// Begins anew with these parameters.
-    func bind(_ values: [StateValue]) throws(StorageError) {
-        sqlite3_reset(statement)
-        // SQLite makes a copy.
-        let transient = unsafeBitCast(-1, to: sqlite3_destructor_type.self)
-        for (index, value) in values.enumerated() {
-            let index = Int32(index + 1)
-            let result: Int32
-            switch value {
-            case .integer(let number): result = sqlite3_bind_int64(statement, index, number)
-            case .text(var text):
-                result = text.withUTF8 { utf8 in
-                    utf8.withMemoryRebound(to: CChar.self) { bytes in
-                        let empty: CChar = 0
-                        return withUnsafePointer(to: empty) {
-                            sqlite3_bind_text(
-                                statement, index, bytes.baseAddress ?? $0, Int32(bytes.count), transient)
-                        }
-                    }
-                }
-            case .bytes(let bytes):
-                result =
-                    bytes.isEmpty
-                    ? sqlite3_bind_zeroblob(statement, index, 0)
-                    : bytes.withUnsafeBytes {
-                        sqlite3_bind_blob64(statement, index, $0.baseAddress, UInt64($0.count), transient)
-                    }
-            case .null: result = sqlite3_bind_null(statement, index)
-            }
-            try database.check(result)
-        }
-    }
-
-    /// True when there is a row.
-    func step() throws(StorageError) -> Bool {
-        let result = sqlite3_step(statement)
-        if result == SQLITE_ROW { return true }
-        // The error's text is that of the last call: it is taken before the reset.
-        defer { sqlite3_reset(statement) }
-        try database.check(result)
-        return false
-    }
-
-    package func integer(_ column: Int32) -> Int64 { sqlite3_column_int64(statement, column) }
-    package func number(_ column: Int32) -> UInt64 { UInt64(bitPattern: integer(column)) }
-    package func isNull(_ column: Int32) -> Bool { sqlite3_column_type(statement, column) == SQLITE_NULL }
-
-    package func bytes(_ column: Int32) -> [UInt8] {
-        // The bytes before their count: the first call may convert.
-        guard let start = sqlite3_column_blob(statement, column) else { return [] }
-        return Array(UnsafeRawBufferPointer(start: start, count: Int(sqlite3_column_bytes(statement, column))))
-    }
-
-    package func text(_ column: Int32) -> String { String(decoding: bytes(column), as: UTF8.self) }
 }

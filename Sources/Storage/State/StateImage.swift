@@ -7,6 +7,8 @@ public final class StateImage: @unchecked Sendable {
     public let path: String
     private let disk: any Disk
     private var copy: DatabaseCopy?
+    /// Of the store, and of what is still to be copied. To be read between two pieces.
+    package private(set) var progress: (byteCount: UInt64, leftByteCount: UInt64) = (0, 0)
 
     public init(_ path: String, disk: any Disk) {
         self.path = path
@@ -34,14 +36,14 @@ public final class StateImage: @unchecked Sendable {
         // Piece by piece: all at once would hold up whoever else synchronizes something on this disk.
         try synchronize()
         if isWhole == true { copy = nil }
+        progress = (try rows.database.byteCount, copy?.leftByteCount ?? 0)
         return isWhole == true
     }
 
     private func begin(_ rows: StateRows) throws(StorageError) -> DatabaseCopy {
         try onDisk { () throws(DiskError) in try disk.createDirectory(parentDirectory(of: path)) }
         try StateFiles.remove(path, disk)
-        let pageCount = try rows.database.number("PRAGMA page_count")
-        try StateFiles.requireSpace(for: UInt64(max(0, pageCount)) * UInt64(StateVFS.pageByteCount), at: path, disk)
+        try StateFiles.requireSpace(for: try rows.database.byteCount, at: path, disk)
         return try DatabaseCopy(of: rows.database, to: path, disk: disk)
     }
 
@@ -70,15 +72,17 @@ public final class StateImage: @unchecked Sendable {
 /// The files of SQLite databases as files.
 public enum StateFiles {
     /// Refuses at once what would fill the disk to the brim, which has others to serve.
-    static func requireSpace(for byteCount: UInt64, at path: String, _ disk: any Disk) throws(StorageError) {
+    static func requireSpace(
+        for byteCount: UInt64, at path: String, _ disk: any Disk, to purpose: String = "write"
+    ) throws(StorageError) {
         let available = try onDisk { () throws(DiskError) in
             try disk.availableByteCount(parentDirectory(of: path))
         }
         guard available > byteCount else {
             throw .noSpace(
                 DiskError(
-                    kind: .noSpace, operation: "write", path: path,
-                    reason: "it will have \(byteCount) bytes, and \(available) are free"))
+                    kind: .noSpace, operation: purpose, path: path,
+                    reason: "this needs \(byteCount) bytes, and \(available) are free"))
         }
     }
 

@@ -11,6 +11,9 @@ package struct Tables: Sendable {
     package var describeInBackup: @Sendable (StateDatabase) throws(StorageError) -> Void = { _ in }
     /// Drops what `describeInBackup` adds.
     package var descriptionRemoval = ""
+    /// Copies what can still be read of the rows that only the store has, from a damaged store into an empty one.
+    package var salvage: @Sendable (_ from: StateDatabase, _ to: StateDatabase) throws(StorageError) -> Void = { _, _ in
+    }
 
     package init(creation: String, removal: String) {
         self.creation = creation
@@ -23,6 +26,8 @@ package struct StateSchema: Sendable {
     /// The highest `StateBatch.schemaVersion` that the program can read.
     let version: Int64
     let tables: [Tables]
+    /// Moves the rows of earlier versions into these tables, in transactions of its own. It continues where a crash has stopped it.
+    package var migrate: @Sendable (StateDatabase) throws(StorageError) -> Void = { _ in }
 
     /// "RAFT": distinguishes the file from other databases.
     static let applicationID: Int64 = 0x5241_4654
@@ -41,7 +46,7 @@ package struct StateSchema: Sendable {
         self.tables = tables
     }
 
-    /// Creates the tables that are missing; refuses a file of a later version and files of other programs.
+    /// Creates the tables that are missing, and migrates. Refuses a file of a later version and files of other programs.
     func prepare(_ database: StateDatabase) throws(StorageError) {
         let found = try database.number("PRAGMA user_version")
         guard found <= version else {
@@ -62,6 +67,7 @@ package struct StateSchema: Sendable {
             for table in tables { try database.run(table.creation) }
         }
         if try database.number(countObjects) > objectCount { try database.checkpoint() }
+        try migrate(database)
     }
 }
 

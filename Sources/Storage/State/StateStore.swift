@@ -1,23 +1,52 @@
+import DequeModule
 import RaftoralBase
 import RaftoralRaft
 
-/// Keeps the state of one group in a SQLite file: what its machine has in memory, and what it has evicted. Written behind
-/// the log, in batches that each bring it to a later applied index; a crash leaves it at one of them.
+/// Keeps the state of one group in a SQLite file. Written behind the log, in batches that each bring it to a later applied index; a
+/// crash leaves it at one of them.
 ///
-/// Confined to one loop; the file is used on other threads, by one piece of work at a time.
+/// Confined to one loop. Other threads use the file: one connection writes, one makes short reads, and a few make long ones. So
+/// neither kind of read waits for the other, or for a batch. A checkpoint cannot end during a long read, so the two exclude each other.
 package final class StateStore {
     package let group: GroupID
+    /// Called when the last long read that ran has ended.
+    package var onScansEnded: () -> Void = {}
+    /// Of the journal: what a checkpoint has to copy.
+    package private(set) var journalByteCount = 0
+
     private let work: any Work
     private let file: StateFile
-    private var waiting: [() -> Void] = []
-    private var isBusy = false
+    private let writes = Lane(countMax: 1)
+    private let fetches = Lane(countMax: 1)
+    private let scans: Lane
+    private var idleReaders: [Reader] = []
+    private var isCheckpointing = false
+    /// Images that wait to take the place of the file. No connection may read meanwhile.
+    private var adoptionCount = 0
     private var isClosed = false
+    private var cancellations: [Cancellation] = []
     /// Runs once nothing uses the file any more.
     private var onIdle: (() -> Void)?
 
     package static let suffix = ".state"
 
-    /// The connection. Only one piece of work has it at a time, and the loop not at all after the start.
+    /// Work of one kind, in order.
+    private final class Lane {
+        let countMax: Int
+        var waiting: Deque<(needsFileAlone: Bool, start: () -> Void)> = []
+        var runningCount = 0
+
+        init(countMax: Int) { self.countMax = countMax }
+
+        var canStart: Bool { runningCount < countMax && !waiting.isEmpty }
+    }
+
+    /// A connection that reads, opened by its first work. Sendable, because only one piece of work has it at a time.
+    private final class Reader: @unchecked Sendable {
+        var database: StateDatabase?
+    }
+
+    /// The connection that writes. Only one piece of work has it at a time, and the loop not at all after the start.
     private final class StateFile: @unchecked Sendable {
         var rows: StateRows
         let limits: StateLimits
@@ -33,6 +62,24 @@ package final class StateStore {
             self.group = group
             self.path = path
             self.disk = disk
+        }
+
+        /// On any thread, while the file is not being replaced.
+        func read<Output>(
+            by reader: Reader, until cancellation: Cancellation?,
+            _ query: (StateDatabase) throws(StorageError) -> Output
+        ) throws(StorageError) -> Output {
+            if cancellation?.isSet == true { throw .closed }
+            let database: StateDatabase
+            if let open = reader.database {
+                database = open
+            } else {
+                database = try StateDatabase(
+                    reading: path, disk: disk, rows.database.vfs.journalIndex,
+                    cacheByteCount: limits.cacheByteCount / 8)
+                reader.database = database
+            }
+            return try database.reading(until: cancellation, query)
         }
 
         func close() {
@@ -59,9 +106,11 @@ package final class StateStore {
         try onDisk { () throws(DiskError) in try disk.createDurableDirectory(directory) }
         let path = Self.path(of: group, in: directory)
         try DamageNote.refuseNoted(path, disk)
+        let rows = try Self.openNewest(group, directory, schema, disk, limits)
         file = StateFile(
-            try Self.openNewest(group, directory, schema, disk, limits), group: group, path: path,
-            disk: disk, limits: limits)
+            try Self.makeShrinkable(rows, group: group, disk, limits), group: group, path: path, disk: disk,
+            limits: limits)
+        scans = Lane(countMax: max(1, limits.scanCountMax))
     }
 
     /// Throws `.damaged` when damage was found in use, as a start does. Blocks.
@@ -75,122 +124,6 @@ package final class StateStore {
         filePath(directory, "\(group)\(suffix)")
     }
 
-    /// Opens the file of `group` in `directory` for reading; nil when there is none. The caller closes its database. A batch that was
-    /// committed when a crash came is brought into the file, apart from that nothing changes. A note of damage is ignored: each
-    /// page that is needed is checked, and the damaged one may not be among them. Blocks.
-    package static func read(
-        _ group: GroupID, directory: String, schema: StateSchema, disk: any Disk, limits: StateLimits = StateLimits()
-    ) throws(StorageError) -> StoredState? {
-        try openNewestAsItIs(group, directory, schema, disk, limits)?.load(group: group)
-    }
-
-    /// Makes a durable store in `next` out of the one in `directory`: `batch`, the newest changes, is written to it, and then
-    /// only the rows stay that no machine has in memory. The store of a new cluster begins with that. The one in
-    /// `directory` stays as it is; without one nothing is made, nor is anything left after an error. Blocks.
-    package static func carryEvictedRows(
-        of group: GroupID, from directory: String, to next: String, _ batch: StateBatch, schema: StateSchema,
-        disk: any Disk, limits: StateLimits = StateLimits()
-    ) throws(StorageError) {
-        guard let source = try openNewestAsItIs(group, directory, schema, disk, limits) else { return }
-        defer { source.database.close() }
-        try onDisk { () throws(DiskError) in try disk.createDurableDirectory(next) }
-        let path = path(of: group, in: next)
-        do throws(StorageError) {
-            let copy = StateImage(path, disk: disk)
-            while try !copy.copy(source, pageCount: .max) {}
-            let rows = try open(path, schema, disk, limits)
-            defer { rows.database.close() }
-            try rows.apply(batch, group: group)
-            try rows.database.transaction { () throws(StorageError) in try rows.removeHead() }
-            try rows.database.checkpoint()
-            try onDisk { () throws(DiskError) in try disk.synchronizeDirectory(next) }
-        } catch {
-            try StateFiles.remove(path, disk)
-            throw error
-        }
-    }
-
-    /// The store, or the image that would take its place.
-    private static func openNewestAsItIs(
-        _ group: GroupID, _ directory: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
-    ) throws(StorageError) -> StateRows? {
-        var newest: StateRows?
-        var index: LogIndex = 0
-        let names = try disk.names(in: directory)
-        if names.contains("\(group)\(suffix)") {
-            let rows = try open(path(of: group, in: directory), schema, disk, limits)
-            newest = rows
-            index = try rows.load(group: group)?.head.metadata.index ?? 0
-        }
-        for image in names.compactMap(IncomingImage.init(name:)) where image.group == group && image.index > index {
-            newest?.database.close()
-            newest = try open(filePath(directory, image.name), schema, disk, limits)
-            index = image.index
-        }
-        return newest
-    }
-
-    /// An image that another node sent takes the place of the store when it is newer: a crash came before it could.
-    private static func openNewest(
-        _ group: GroupID, _ directory: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
-    ) throws(StorageError) -> StateRows {
-        let names = try onDisk { () throws(DiskError) in try disk.list(directory) }
-        for name in names where IncomingImage.isPartial(name, of: group) {
-            try onDisk { () throws(DiskError) in try disk.remove(filePath(directory, name)) }
-        }
-        let path = path(of: group, in: directory)
-        let images = names.compactMap(IncomingImage.init(name:)).filter { $0.group == group }
-        let rows = try open(path, schema, disk, limits)
-        guard let newest = images.max(by: { $0.index < $1.index }) else { return rows }
-        let known: LogIndex
-        do throws(StorageError) {
-            known = try rows.load(group: group)?.head.metadata.index ?? 0
-        } catch {
-            rows.database.close()
-            throw error
-        }
-        guard newest.index > known else {
-            for image in images { try StateFiles.remove(filePath(directory, image.name), disk) }
-            return rows
-        }
-        try replace(rows.database, path, by: filePath(directory, newest.name), disk)
-        for image in images where image != newest { try StateFiles.remove(filePath(directory, image.name), disk) }
-        return try open(path, schema, disk, limits)
-    }
-
-    /// Closes the database, and gives the file at `image`, which is durable, its name. A crash leaves one or the other.
-    private static func replace(
-        _ database: StateDatabase, _ path: String, by image: String, _ disk: any Disk
-    ) throws(StorageError) {
-        // The log beside it is empty from here on: SQLite would take what is in it for a part of the new file.
-        if database.isOpen { try database.checkpoint() }
-        database.close()
-        for name in [StateDatabase.writeAheadSuffix, CheckpointMark.suffix, DamageNote.suffix].map({ path + $0 }) {
-            do throws(DiskError) { try disk.remove(name) } catch {
-                if error.kind != .notFound { throw StorageError(error) }
-            }
-        }
-        try onDisk { () throws(DiskError) in
-            try disk.synchronizeDirectory(parentDirectory(of: path))
-            do throws(DiskError) { try disk.rename(image, to: path) } catch {
-                // It has it already: an attempt before this one found no room after that.
-                if error.kind != .notFound { throw error }
-            }
-            try disk.synchronizeDirectory(parentDirectory(of: path))
-        }
-    }
-
-    private static func open(
-        _ path: String, _ schema: StateSchema, _ disk: any Disk, _ limits: StateLimits
-    ) throws(StorageError) -> StateRows {
-        let database = try StateDatabase(path, disk: disk, cacheByteCount: limits.cacheByteCount)
-        // A crash may have left committed transactions in the log beside the file.
-        try database.checkpoint()
-        try schema.prepare(database)
-        try database.refuseShortened(disk)
-        return StateRows(database: database, schema: schema)
-    }
-
     /// Nil before the first batch. Blocks, and so does reading its database: for the start only.
     package func load() throws(StorageError) -> StoredState? { try file.rows.load(group: group) }
 
@@ -201,26 +134,50 @@ package final class StateStore {
         try onDisk { () throws(DiskError) in try file.disk.synchronizeDirectory(parentDirectory(of: file.path)) }
     }
 
-    /// Writes the batch durably and as a whole. After `.noSpace` the store is as it was, and the same batch may be
+    // MARK: - Writing
+
+    /// Writes the batch to the journal, durably and as a whole. After `.noSpace` the store is as it was, and the same batch may be
     /// tried again; after any other error only a restart tells. `completion` runs once, on the loop, never before this
     /// call has returned.
     package func apply(_ batch: StateBatch, completion: @escaping (Result<Void, StorageError>) -> Void) {
-        // However many reads wait: without the batch, the log grows until commands are refused.
-        perform(completion, isNext: true) { file throws(StorageError) in
+        write { file throws(StorageError) in
             try file.rows.apply(batch, group: file.group)
-            // What is reported as written is in the database itself: the log beside it matters only until here.
+            return file.rows.database.journalByteCount
+        } completion: { [self] result in
+            completion(result.map { journalByteCount = $0 })
+        }
+    }
+
+    package var isScanning: Bool { scans.runningCount > 0 }
+
+    /// Copies the journal into the database. Only then may the log go that led to it: SQLite takes a damaged journal for a torn
+    /// one. Precondition: no long read runs. `completion` as that of `apply`.
+    package func checkpoint(completion: @escaping (Result<Void, StorageError>) -> Void) {
+        invariant(!isScanning, "a checkpoint does not wait for a long read")
+        isCheckpointing = true
+        write { file throws(StorageError) in
             try file.rows.database.checkpoint()
+        } completion: { [self] result in
+            // A full disk must not keep lists out.
+            (isCheckpointing, journalByteCount) = (false, 0)
+            completion(result)
         }
     }
 
     /// The image that `IncomingImage` has left at `path` takes the place of the file, whole or not at all. After
     /// `.noSpace` it may be tried again. `completion` as that of `apply`.
     package func adopt(_ path: String, completion: @escaping (Result<Void, StorageError>) -> Void) {
-        perform(completion) { file throws(StorageError) in
+        adoptionCount += 1
+        for cancellation in cancellations { cancellation.set() }
+        write(needsFileAlone: true) { file throws(StorageError) in
             for image in file.images { image.end() }
             file.images = []
             try Self.replace(file.rows.database, file.path, by: path, file.disk)
             file.rows = try Self.open(file.path, file.rows.schema, file.disk, file.limits)
+            file.rows = try Self.makeShrinkable(file.rows, group: file.group, file.disk, file.limits)
+        } completion: { [self] result in
+            (adoptionCount, journalByteCount) = (adoptionCount - 1, 0)
+            completion(result)
         }
     }
 
@@ -230,7 +187,7 @@ package final class StateStore {
     package func advance(
         _ image: StateImage, byteCount: Int, completion: @escaping (Result<StateHead?, StorageError>) -> Void
     ) {
-        perform(completion) { file throws(StorageError) in
+        write { file throws(StorageError) in
             if !file.images.contains(where: { $0 === image }) { file.images.append(image) }
             var isOver = true
             defer { if isOver { file.images.removeAll { $0 === image } } }
@@ -238,81 +195,117 @@ package final class StateStore {
                 file.rows, group: file.group, pageCount: byteCount / StateVFS.pageByteCount)
             isOver = head != nil
             return head
+        } completion: {
+            completion($0)
         }
     }
 
-    /// Runs `query` on the store's thread. `completion` as that of `apply`.
+    private func write<Output: Sendable>(
+        needsFileAlone: Bool = false, _ body: @escaping @Sendable (StateFile) throws(StorageError) -> Output,
+        completion: @escaping (Result<Output, StorageError>) -> Void
+    ) {
+        let start = { [self] in
+            if needsFileAlone { closeReaders() }
+            run(body, in: writes, completion: completion)
+        }
+        writes.waiting.append((needsFileAlone, start))
+        startWaiting()
+    }
+
+    // MARK: - Reading
+
+    /// Runs `query` on another thread. It sees all batches that were reported as written, and no part of a batch.
+    /// `completion` as that of `apply`.
+    /// - Parameter cancellation: nil for a short query. A long one fails with `.closed` once this is set.
     package func read<Output: Sendable>(
+        until cancellation: Cancellation? = nil,
         _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
-        perform(completion) { file throws(StorageError) in try query(file.rows.database) }
+        let lane = cancellation == nil ? fetches : scans
+        let start = { [self] in
+            let reader = idleReaders.popLast() ?? Reader()
+            if let cancellation { cancellations.append(cancellation) }
+            run({ file throws(StorageError) in try file.read(by: reader, until: cancellation, query) }, in: lane) {
+                [self] in
+                idleReaders.append(reader)
+                cancellations.removeAll { $0 === cancellation }
+            } completion: { [self] result in
+                if lane === scans, !isScanning, !isClosed { onScansEnded() }
+                completion(result)
+            }
+        }
+        lane.waiting.append((false, start))
+        startWaiting()
     }
+
+    /// For the simulator, whose work never runs beside the loop. Nil: the file is being replaced. Blocks.
+    package func inspect<Output>(_ query: (StateDatabase) throws(StorageError) -> Output) throws(StorageError)
+        -> Output?
+    {
+        guard adoptionCount == 0, !isClosed else { return nil }
+        let reader = idleReaders.popLast() ?? Reader()
+        defer { idleReaders.append(reader) }
+        return try file.read(by: reader, until: nil, query)
+    }
+
+    // MARK: - Taking turns
 
     /// Ends what is under way, then closes the file. What waited behind it fails.
     package func close(completion: @escaping () -> Void = {}) {
         isClosed = true
-        guard isBusy else {
-            file.close()
-            return completion()
+        for cancellation in cancellations { cancellation.set() }
+        onIdle = completion
+        closeIfIdle()
+    }
+
+    private func closeIfIdle() {
+        guard writes.runningCount + fetches.runningCount + scans.runningCount == 0, let onIdle = onIdle.take() else {
+            return
         }
-        onIdle = { [file] in
-            file.close()
-            completion()
+        closeReaders()
+        file.close()
+        onIdle()
+    }
+
+    private func closeReaders() {
+        for reader in idleReaders { reader.database?.close() }
+        idleReaders = []
+    }
+
+    private func startWaiting() {
+        let isRead = fetches.runningCount + scans.runningCount > 0
+        if !(isRead && writes.waiting.first?.needsFileAlone == true) { start(writes) }
+        guard adoptionCount == 0 else { return }
+        start(fetches)
+        if isClosed || !isCheckpointing && journalByteCount < file.limits.journalByteCountMax { start(scans) }
+    }
+
+    private func start(_ lane: Lane) {
+        while lane.canStart {
+            lane.runningCount += 1
+            lane.waiting.removeFirst().start()
         }
     }
 
-    private func perform<Output: Sendable>(
-        _ completion: @escaping (Result<Output, StorageError>) -> Void, isNext: Bool = false,
-        _ body: @escaping @Sendable (StateFile) throws(StorageError) -> Output
+    private func run<Output: Sendable>(
+        _ body: @escaping @Sendable (StateFile) throws(StorageError) -> Output, in lane: Lane,
+        release: @escaping () -> Void = {}, completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
-        let item = { [self] in
-            if isClosed {
-                work.perform {
-                } completion: { [self] in
-                    end()
-                    completion(.failure(.closed))
-                }
-                return
+        work.perform { [file, isClosed] in
+            guard !isClosed else { return .failure(.closed) }
+            do throws(StorageError) {
+                return .success(try body(file))
+            } catch {
+                file.recordDamage(error)
+                return .failure(error)
             }
-            work.perform { [file] in
-                do throws(StorageError) {
-                    return .success(try body(file))
-                } catch {
-                    file.recordDamage(error)
-                    return .failure(error)
-                }
-            } completion: { [self] (result: Result<Output, StorageError>) in
-                end()
-                completion(result)
-            }
-        }
-        waiting.insert(item, at: isNext ? 0 : waiting.endIndex)
-        next()
-    }
-
-    private func end() {
-        isBusy = false
-        if isClosed, let onIdle {
-            self.onIdle = nil
-            onIdle()
-        }
-        next()
-    }
-
-    private func next() {
-        guard !isBusy, !waiting.isEmpty else { return }
-        isBusy = true
-        waiting.removeFirst()()
-    }
-}
-
-extension Disk {
-    /// None when the directory does not exist.
-    func names(in directory: String) throws(StorageError) -> [String] {
-        do throws(DiskError) { return try list(directory) } catch {
-            if error.kind == .notFound { return [] }
-            throw StorageError(error)
+        } completion: { [self] (result: Result<Output, StorageError>) in
+            lane.runningCount -= 1
+            release()
+            closeIfIdle()
+            completion(result)
+            startWaiting()
         }
     }
 }

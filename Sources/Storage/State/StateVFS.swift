@@ -13,6 +13,10 @@ final class StateVFS {
     static let checksumOffset = pageByteCount - reservedByteCount
 
     let disk: any Disk
+    /// Nil: the database has no other connection.
+    let journalIndex: JournalIndex?
+    /// Of the journal from the end of its header, as long as it has been written in order. Saves `CheckpointMark` reading it.
+    fileprivate(set) var journalSum: (end: UInt64, checksum: UInt32)?
     /// What the disk, or a checksum, refused first since the last `takeFailure`: SQLite's codes do not tell enough.
     private var failure: StorageError?
     private let table: UnsafeMutablePointer<sqlite3_vfs>
@@ -32,8 +36,9 @@ final class StateVFS {
         }
     }
 
-    init(disk: any Disk) {
+    init(disk: any Disk, journalIndex: JournalIndex?) {
         self.disk = disk
+        self.journalIndex = journalIndex
         let name = Array("raftoral-\(Self.count.next())".utf8CString)
         nameBytes = .allocate(capacity: name.count)
         nameBytes.initialize(from: name, count: name.count)
@@ -52,7 +57,12 @@ final class StateVFS {
             memset(bytes, 0, Int(count))
             return count
         }
-        vfs.xSleep = { _, _ in 0 }
+        // A connection waits for another one, which runs on another thread and holds its lock briefly.
+        vfs.xSleep = { _, microseconds in
+            var time = timespec(tv_sec: 0, tv_nsec: 1_000 * Int(min(microseconds, 999_999)))
+            nanosleep(&time, nil)
+            return microseconds
+        }
         vfs.xCurrentTime = { _, days in
             days?.pointee = 2_440_587.5
             return SQLITE_OK
@@ -178,20 +188,23 @@ final class StateVFSFile {
     private let file: any DiskFile
     private let path: String
     private let isDatabase: Bool
+    private let isJournal: Bool
     private let vfs: StateVFS
     private var page = [UInt8](repeating: 0, count: StateVFS.pageByteCount)
+    private var heldLocks = JournalIndex.Held()
 
     init(_ file: any DiskFile, path: String, isDatabase: Bool, vfs: StateVFS) {
         self.file = file
         self.path = path
         self.isDatabase = isDatabase
+        isJournal = path.hasSuffix(StateDatabase.writeAheadSuffix)
         self.vfs = vfs
     }
 
     /// Lives as long as the process.
     nonisolated(unsafe) static let methods: UnsafePointer<sqlite3_io_methods> = {
         var methods = sqlite3_io_methods()
-        methods.iVersion = 1
+        methods.iVersion = 2
         methods.xClose = { StateVFSFile.close($0) }
         methods.xRead = { file, buffer, count, offset in
             guard let buffer else { return SQLITE_IOERR }
@@ -215,7 +228,7 @@ final class StateVFSFile {
                 out?.pointee = Int64(clamping: try file.byteCount)
             } ?? SQLITE_IOERR
         }
-        // The data directory is locked as a whole, and each database has one connection.
+        // The data directory is locked as a whole. The connections of a database agree through its `JournalIndex`.
         methods.xLock = { _, _ in SQLITE_OK }
         methods.xUnlock = { _, _ in SQLITE_OK }
         methods.xCheckReservedLock = { _, isReserved in
@@ -225,6 +238,21 @@ final class StateVFSFile {
         methods.xFileControl = { _, _, _ in SQLITE_NOTFOUND }
         methods.xSectorSize = { _ in 512 }
         methods.xDeviceCharacteristics = { _ in SQLITE_IOCAP_POWERSAFE_OVERWRITE }
+        methods.xShmMap = { file, number, byteCount, mayExtend, out in
+            guard let index = StateVFSFile.of(file)?.vfs.journalIndex else { return SQLITE_IOERR }
+            out?.pointee = index.region(Int(number), byteCount: Int(byteCount), mayExtend: mayExtend != 0)
+            return SQLITE_OK
+        }
+        methods.xShmLock = { file, first, count, flags in
+            guard let file = StateVFSFile.of(file), let index = file.vfs.journalIndex else { return SQLITE_IOERR }
+            let isDone = index.change(&file.heldLocks, slots: Int(first)..<Int(first + count), flags: flags)
+            return isDone ? SQLITE_OK : SQLITE_BUSY
+        }
+        methods.xShmBarrier = { StateVFSFile.of($0)?.vfs.journalIndex?.synchronize() }
+        methods.xShmUnmap = { file, _ in
+            if let file = StateVFSFile.of(file) { file.vfs.journalIndex?.release(&file.heldLocks) }
+            return SQLITE_OK
+        }
         let pointer = UnsafeMutablePointer<sqlite3_io_methods>.allocate(capacity: 1)
         pointer.initialize(to: methods)
         return UnsafePointer(pointer)
@@ -302,7 +330,13 @@ final class StateVFSFile {
         guard offset >= 0 else { return SQLITE_IOERR }
         let offset = UInt64(offset)
         guard isDatabase else {
-            return attempt(3) { file throws(DiskError) in try file.write(bytes, at: offset) }
+            let result = attempt(3) { file throws(DiskError) in try file.write(bytes, at: offset) }
+            let isWritten = result == SQLITE_OK && isJournal
+            let sum = offset == CheckpointMark.logHeaderByteCount ? (offset, 0) : vfs.journalSum
+            vfs.journalSum = sum.flatMap { end, checksum in
+                isWritten && end == offset ? (end + UInt64(bytes.count), crc32c(bytes, continuing: checksum)) : nil
+            }
+            return result
         }
         guard bytes.count == StateVFS.pageByteCount, offset % UInt64(StateVFS.pageByteCount) == 0 else {
             vfs.fail(.damaged(file: path, offset: offset, reason: "its pages are not those of a state store"))

@@ -40,7 +40,16 @@ public final class AccessControl: @unchecked Sendable {
         refusal(of: caller, needing: Method.all.first { $0.path == caller.path }?.role ?? .admin)
     }
 
-    package func refusal(of caller: Caller, needing role: Method.Role) -> GRPCStatus? {
+    /// Where a caller needs its role. One for the whole cluster always counts.
+    package enum Scope: Equatable {
+        case cluster
+        case namespace(String)
+        case any
+    }
+
+    package var hasNamespaceRoles: Bool { lock.withLock { rules.policy?.hasNamespaceRoles ?? false } }
+
+    package func refusal(of caller: Caller, needing role: Method.Role, in scope: Scope = .cluster) -> GRPCStatus? {
         let rules = lock.withLock { self.rules }
         let roles: [AccessRole]
         switch role {
@@ -53,7 +62,7 @@ public final class AccessControl: @unchecked Sendable {
         case .readerOrWorker: roles = [.reader, .worker]
         case .admin, .peerOrAdmin: roles = [.admin]
         }
-        return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, $0) }
+        return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, in: scope, $0) }
     }
 
     private static func isPeer(_ caller: Caller, _ rules: Rules) -> Bool {
@@ -70,7 +79,9 @@ public final class AccessControl: @unchecked Sendable {
                 + "or with --peer-tls-cert of its CA")
     }
 
-    private static func refusal(of caller: Caller, roles: [AccessRole], _ policy: AccessPolicy) -> GRPCStatus? {
+    private static func refusal(of caller: Caller, roles: [AccessRole], in scope: Scope, _ policy: AccessPolicy)
+        -> GRPCStatus?
+    {
         let bearer = bearerDigest(caller)
         let service = String(caller.path.split(separator: "/").first ?? "")
         var name: String?
@@ -84,13 +95,14 @@ public final class AccessControl: @unchecked Sendable {
                 guard caller.identity.names.contains(owner) else { continue }
                 name = owner
             }
-            let isGranted = rule.grants.contains { grant in roles.contains { grant.covers($0, service) } }
+            let isGranted = rule.grants.contains { grant in roles.contains { grant.covers($0, service, in: scope) } }
             if isGranted { return nil }
         }
         if let name {
+            let place = if case .namespace(let namespace) = scope { " for the namespace '\(namespace)'" } else { "" }
             return GRPCStatus(
                 .permissionDenied,
-                "\(name) may not call \(caller.path): it needs the role \(roles.map(\.rawValue).joined(separator: " or "))"
+                "\(name) may not call \(caller.path): it needs the role \(roles.map(\.rawValue).joined(separator: " or "))\(place)"
             )
         }
         let reason =

@@ -23,11 +23,15 @@ public enum AccessRole: String, Sendable, CaseIterable {
 ///     token NAME sha256:HEX  ROLE[@Service]…    a bearer token, by the SHA-256 of its bytes
 ///     cert NAME              ROLE[@Service]…    a client certificate with this common or alternative name
 ///     anyone                 ROLE[@Service]…    everybody, without or beside the above
+///
+/// `ROLE:NAMESPACE` in the place of `ROLE` holds for the workflows of that namespace only.
 public struct AccessPolicy: Sendable, Equatable {
     public struct Grant: Sendable, Equatable {
         public var role: AccessRole
         /// `temporal.api.workflowservice.v1.WorkflowService`; one of Raftoral also without its package. Nil: all.
         public var service: String?
+        /// Nil: the whole cluster.
+        public var namespace: String?
     }
 
     enum Subject: Sendable, Equatable {
@@ -48,6 +52,7 @@ public struct AccessPolicy: Sendable, Equatable {
     }
 
     var rules: [Rule] = []
+    private(set) var hasNamespaceRoles = false
 
     public init(parsing text: String) throws(Malformed) {
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
@@ -60,6 +65,7 @@ public struct AccessPolicy: Sendable, Equatable {
                 throw Malformed(line: index + 1, reason: error.text)
             }
         }
+        hasNamespaceRoles = rules.contains { $0.grants.contains { $0.namespace != nil } }
     }
 
     private struct Reason: Error {
@@ -95,12 +101,14 @@ public struct AccessPolicy: Sendable, Equatable {
 
     private static func grant(_ word: String) throws(Reason) -> Grant {
         let parts = word.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        guard let role = AccessRole(rawValue: parts[0]) else {
-            throw Reason("'\(parts[0])' is none of reader, operator, worker, admin")
+        let names = parts[0].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        guard let role = AccessRole(rawValue: names[0]) else {
+            throw Reason("'\(names[0])' is none of reader, operator, worker, admin")
         }
-        guard parts.count == 2 else { return Grant(role: role) }
-        guard !parts[1].isEmpty else { throw Reason("no service follows the @ of '\(word)'") }
-        return Grant(role: role, service: parts[1])
+        let (namespace, service) = (names.dropFirst().first, parts.dropFirst().first)
+        guard namespace != "" else { throw Reason("no namespace follows the : of '\(word)'") }
+        guard service != "" else { throw Reason("no service follows the @ of '\(word)'") }
+        return Grant(role: role, service: service, namespace: namespace)
     }
 
     private static func digest(_ word: String) -> [UInt8]? {
@@ -120,8 +128,10 @@ public struct AccessPolicy: Sendable, Equatable {
 
 extension AccessPolicy.Grant {
     /// A name without a package stands for a service of Raftoral.
-    func covers(_ role: AccessRole, _ service: String) -> Bool {
-        guard self.role.covers(role) else { return false }
+    func covers(_ role: AccessRole, _ service: String, in scope: AccessControl.Scope) -> Bool {
+        guard self.role.covers(role), namespace.map({ scope == .any || scope == .namespace($0) }) ?? true else {
+            return false
+        }
         guard let own = self.service else { return true }
         return own == service || "raftoral." + own == service
     }

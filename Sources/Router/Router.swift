@@ -57,13 +57,16 @@ package final class Route<Request: MethodRequest> {
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
 
-    /// The names of the namespaces. A request without a name is for the first.
-    package var namespaces: [String] = []
+    /// Whether this node knows the namespace.
+    package var hasNamespace: (String) -> Bool = { $0 == defaultNamespace }
+    /// Runs the body once this node has everything that was acknowledged before, or fails the call.
+    package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The check of a path's requests. Set it before the methods are served.
     package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
     /// Why the methods that need runs cannot be served now.
     package var obstacleToRuns: () -> String? = { nil }
 
+    private var access: AccessControl?
     private let server: GRPCServer
     private let group: any RoutedGroup
     private let environment: Environment
@@ -104,7 +107,13 @@ package final class Router {
         let check = requestCheck(route.method.path)
         server.unary(route.method.path) { [self] call, bytes in
             if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
-            do throws(DecodingFailure) { dispatch(call, try Request(decoding: bytes), route) } catch {
+            do throws(DecodingFailure) {
+                let request = try Request(decoding: bytes)
+                if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
+                    return call.fail(refusal)
+                }
+                dispatch(call, request, route)
+            } catch {
                 route.refuse(call, RequestRefusal(reason: error.description), bytes)
             }
         }
@@ -124,7 +133,7 @@ package final class Router {
     /// Answers a method that is not in the table with `status`, for every caller that has a role.
     package func refuse(_ path: String, with status: GRPCStatus) {
         invariant(methods[path] == nil, "a method of the table has a handler")
-        methods[path] = Method(path, role: .readerOrWorker, whenUnready: .fails)
+        methods[path] = Method(path, role: .readerOrWorker, namespace: .any, whenUnready: .fails)
         // As a stream, the call ends before its request is read, and has no histogram among the metrics.
         server.streaming(path) { $0.finish(status) }
     }
@@ -138,8 +147,15 @@ package final class Router {
 
     /// Gives the server the roles and the limits of all methods.
     package func open(access: AccessControl?) {
+        self.access = access
         if let access {
-            server.authorize = { [methods] in access.refusal(of: $0, needing: methods[$0.path]?.role ?? .admin) }
+            // The request has not been read yet, so a role for any namespace will do for now.
+            server.authorize = { [methods] caller in
+                let method = methods[caller.path]
+                return access.refusal(
+                    of: caller, needing: method?.role ?? .admin,
+                    in: method?.namespace ?? .cluster == .cluster ? .cluster : .any)
+            }
         }
         server.setPolicies { path in
             var policy = RoutePolicy()
@@ -154,6 +170,23 @@ package final class Router {
             }
             return policy
         }
+    }
+
+    /// Checks the caller's role for the namespace that its request names.
+    private func refusal(of call: UnaryCall, _ method: Method, in namespace: String) -> GRPCStatus? {
+        guard let access, method.namespace == .existing || method.namespace == .named, access.hasNamespaceRoles else {
+            return nil
+        }
+        let scope: AccessControl.Scope =
+            !namespace.isEmpty
+            ? .namespace(namespace) : method.namespace == .existing ? .namespace(defaultNamespace) : .cluster
+        return access.refusal(of: call.caller, needing: method.role, in: scope)
+    }
+
+    /// Whether the caller of a request that was refused may act in the namespace all the same.
+    package func allows(_ call: any ServiceCall, in namespace: String) -> Bool {
+        guard let call = call as? UnaryCall, let method = methods[call.path] else { return true }
+        return refusal(of: call, method, in: namespace) == nil
     }
 
     // MARK: - Calls
@@ -184,19 +217,23 @@ package final class Router {
         if route.method.level > 0, group.protocolLevel < route.method.level {
             return call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
         }
-        if route.method.hasNamespace, !accept(namespace: request.requestedNamespace, call) { return }
+        if route.method.namespace == .existing, !request.requestedNamespace.isEmpty,
+            !hasNamespace(request.requestedNamespace)
+        {
+            // It may have been registered at another node a moment ago.
+            return catchUp(call) { [self] in
+                guard hasNamespace(request.requestedNamespace) else {
+                    return call.failForUnknownNamespace(request.requestedNamespace)
+                }
+                dispatch(call, request, route)
+            }
+        }
         guard route.screen?(call, request) ?? true else { return }
         if route.method.node == .leader, !group.isLeader { return forward(call, request, route) }
         guard route.method.needsRuns, obstacleToRuns() != nil else { return route.handler(call, request) }
         let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
         call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in dispatch(call, request, route)
         }
-    }
-
-    private func accept(namespace: String, _ call: any ServiceCall) -> Bool {
-        if namespace.isEmpty || namespaces.contains(namespace) { return true }
-        call.failForUnknownNamespace(namespace)
-        return false
     }
 
     // MARK: - Forwarding
@@ -249,4 +286,9 @@ extension ServiceCall {
     package func failForUnknownNamespace(_ name: String) {
         fail(GRPCStatus(.notFound, "Namespace \(name) is not found."), details: .namespaceNotFound(name))
     }
+}
+
+extension MethodRequest {
+    /// Never empty.
+    package var namespaceName: String { requestedNamespace.isEmpty ? defaultNamespace : requestedNamespace }
 }

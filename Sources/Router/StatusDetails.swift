@@ -27,7 +27,7 @@ package struct StatusDetails {
         }
     }
 
-    static func namespaceNotFound(_ name: String) -> Self {
+    package static func namespaceNotFound(_ name: String) -> Self {
         var failure = ProtobufWriter()
         failure.text(1, name)
         return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure.bytes)

@@ -33,6 +33,11 @@ public class ServerCall: HTTP2Stream {
 
     public final var path: String { route.path }
 
+    package final var caller: Caller {
+        let identity = withConnection { ($0.transport as? TLSConnection)?.identity } ?? nil
+        return Caller(path: path, identity: identity ?? TLSIdentity(), metadata: metadata, remoteAddress: remoteAddress)
+    }
+
     init(_ headers: UnsafePointer<RequestHeaders>, route: Route, connection: ServerConnection) {
         self.route = route
         captured = headers.pointee.metadata

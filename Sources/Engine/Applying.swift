@@ -28,9 +28,16 @@ extension ExecutionMachine {
             return (.refused(error), [])
         }
         var change = makeChange(context)
-        if rules.recoversWhenFull { evictEndedRuns(&change) }
         let result: CommandResult
-        do throws(CommandRejection) { result = try perform(command, &change) } catch { result = .refused(error) }
+        do throws(CommandRejection) {
+            if case .start(let start) = command, !enter(start.namespace) {
+                throw .invalid("the namespace '\(start.namespace)' does not exist")
+            }
+            if let run = enter(Target(command)) { change.receivers = Set(receivers(of: command, run)) }
+            result = try perform(command, &change)
+        } catch {
+            result = .refused(error)
+        }
         deliver(&change)
         return (result, change.effects)
     }
@@ -57,9 +64,10 @@ extension ExecutionMachine {
         if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(adoption, context)) }
         var change = makeChange(context)
         resetPieces.dropAbandoned(at: change.now)
-        if rules.recoversWhenFull { evictEndedRuns(&change) }
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
+            guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
+            if let run = enter(Target(command)) { change.receivers = Set(receivers(of: command, run)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
@@ -69,8 +77,24 @@ extension ExecutionMachine {
         return (result, change.effects)
     }
 
+    /// Makes it the namespace of the entry. False: there is no such namespace.
+    private func enter(_ name: String) -> Bool {
+        guard rules.readsStore, !name.isEmpty else { return true }
+        guard let namespace = namespaces[name] else { return false }
+        scope = namespace
+        return true
+    }
+
+    /// The run of the entry, from level 7 on. An entry of the cluster itself is in the namespace of its run.
+    private func enter(_ target: Target) -> Execution? {
+        guard rules.readsStore, let run = target.name(in: scope.number).flatMap(lookUp) else { return nil }
+        if case .own = target, let namespace = run.space { scope = namespace }
+        return run
+    }
+
     /// Nil: the command is new. Otherwise the answer to a repeated proposal.
     private func admit(_ context: inout ApplyContext) -> CommandResult? {
+        scope = namespaces.standard
         if settings != nil {
             newestMilliseconds = max(newestMilliseconds, context.timeMilliseconds)
             // Leaders keep time from going back, but the engine does not rely on that.
@@ -90,7 +114,7 @@ extension ExecutionMachine {
         }
         return Change(
             index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
-            attributeTypes: searchAttributes, injectedBugs: injectedBugs)
+            injectedBugs: injectedBugs)
     }
 
     private func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
@@ -103,9 +127,7 @@ extension ExecutionMachine {
             let isRepeated = found.knowsSignal(signal.request.requestID, rules)
             if isRepeated, !found.isRunning { return .done }
             let run = try running(signal.request.workflowExecution)
-            if !(isRepeated && rules.recoversWhenFull) {
-                try requireSpace(for: signal.request.input.count + signal.request.header.count, in: run, &change)
-            }
+            try requireSpace(change)
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.signal(signal.request, &change)
             }
@@ -132,7 +154,7 @@ extension ExecutionMachine {
             }
         case .completeWorkflowTask(let completion):
             let run = try task(completion.token.run)
-            if !rules.recoversWhenFull, completion.request.commands.contains(where: \.startsChild) {
+            if !rules.readsStore, completion.request.commands.contains(where: \.startsChild) {
                 try requireCapacity(change)
             }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
@@ -159,19 +181,19 @@ extension ExecutionMachine {
                 try run.heartbeat(heartbeat, &change)
             }
         case .raiseLevel(let raise):
+            let readStore = rules.readsStore
             rules = Rules(level: max(rules.level, raise.level))
+            if rules.readsStore, !readStore { rememberAllRuns() }
             return .done
         case .announceQuery(let query):
             return update(try task(query.run), &change) { $0.announce(query, &$1) }
         case .advance(let advance):
-            guard let run = runs[advance.run] else { return .done }
+            guard let run = lookUp(.index(advance.run)) else { return .done }
             change.former = advance.former
             return update(run, &change) { $0.advance(&$1) }
         case .update(let asked):
             let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
-            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) {
-                try requireSpace(for: asked.request.request?.input.count ?? 0, in: run, &change)
-            }
+            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) { try requireSpace(change) }
             return try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.admit(asked.request, &change)
                 return .updating(run.id.index)
@@ -201,6 +223,20 @@ extension ExecutionMachine {
             return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
                 try run.changeOptions(request, &change)
             }
+        case .park(let park):
+            return update(try task(park.run), &change) { run, _ in run.park(at: park.eventCount) }
+        case .delete(let deletion):
+            try apply(deletion, &change)
+            return .done
+        case .registerNamespace(let new):
+            try namespaces.register(new.record)
+            return .done
+        case .updateNamespace(let update):
+            try namespaces.update(scope, update, at: change.now)
+            return .done
+        case .deleteNamespace(let deletion):
+            try apply(deletion, &change)
+            return .done
         default:
             for component in components {
                 if let result = try component.apply(command, at: change.now, in: self) { return result }

@@ -12,15 +12,14 @@ struct Change {
     let entropy: UInt64
     let rules: Rules
     let limits: WorkflowLimits
-    /// Types of the search attributes that are registered.
-    let attributeTypes: SearchAttributeTypes
     let injectedBugs: EngineInjectedBugs
-    /// What the proposer has found out about the id of a child.
+    /// Below level 7: what the proposer has found out about the id of a child.
     var former: FormerRun?
-    /// Whether the oldest ended runs leave memory when another one ends.
+    /// Below level 7: whether the oldest ended runs leave memory when another one ends.
     var evicts = true
-    var evictedCount = 0
     var effects: [ExecutionEffect] = []
+    /// From level 7 on: the runs that the entry may deliver messages to. They were fetched for it.
+    var receivers: Set<RunName> = []
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []
 

@@ -13,7 +13,7 @@ public enum ExecutionEffect: Equatable, Sendable {
     case handedOut(requestID: String, TaskToken)
     case changed(LogIndex)
     case closed(LogIndex)
-    case forgotten(LogIndex)
+    case namespaceDeleted(Namespace.Number)
     /// A worker does not accept an update; nothing is left of it.
     case updateRejected(LogIndex, updateID: String, failure: [UInt8])
     /// The update has broken its workflow task; nothing is left of it.
@@ -23,8 +23,6 @@ public enum ExecutionEffect: Equatable, Sendable {
     case queriesAnswered(LogIndex, [String: Temporal.WorkflowQueryResult])
     /// The worker could not send its answer to a task that had queries.
     case queriesTooLarge(LogIndex)
-
-    public var isForgotten: Bool { if case .forgotten = self { true } else { false } }
 }
 
 public enum ExecutionResult: Equatable, Sendable {
@@ -58,6 +56,9 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case alreadyStarted(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// The last run of the workflow id has ended, and the start's policy forbids another one.
     case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
+    case namespaceNotFound(String)
+    case namespaceExists(String)
+    case namespaceDeprecated(String)
     /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
     case outdated
 }

@@ -28,8 +28,9 @@ public struct Rules: Equatable, Sendable {
 
     // MARK: - Level 7: space
 
-    /// Ended runs leave memory with any entry, and a full cluster still lets runs end. Before: it could stay full permanently.
-    var recoversWhenFull: Bool { isLevel7 }
+    /// Memory is a cache, and an entry may find every run that the store has. Before: all runs that entries can find were in memory,
+    /// and a limit for their size refused commands.
+    public var readsStore: Bool { isLevel7 }
     /// Failures of attempts are cut, and the state of a run and the values in it have limits.
     var boundsState: Bool { isLevel7 }
     /// Search attributes must have their types, and a registered type stays.
@@ -78,6 +79,9 @@ public struct Rules: Equatable, Sendable {
         case .update(var update):
             update.request.request?.links = []
             return .update(update)
+        case .startActivity(var start):
+            start.taskQueue = ""
+            return .startActivity(start)
         default: return command
         }
     }

@@ -9,6 +9,8 @@ public struct ApplyContext: Equatable, Sendable {
     public var timeMilliseconds: Int64
     /// Nil for commands that may be applied as often as they appear in the log.
     public var origin: ProposalID?
+    /// That the caller has named; empty for the default one.
+    public var namespace = ""
 
     public init(group: GroupID, index: LogIndex, timeMilliseconds: Int64, origin: ProposalID? = nil) {
         self.group = group
@@ -107,6 +109,6 @@ public enum Effect: Equatable, Sendable {
     case stalled(RunID)
     /// Somebody asks the run to end.
     case cancelRequested(RunID)
-    /// An ended run that is not remembered any more.
+    /// Entries find the run no more.
     case forgotten(RunID)
 }

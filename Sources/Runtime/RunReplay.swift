@@ -55,7 +55,9 @@ package final class RunReplay: FunctionRuns {
     package func cancel() { end(.diverges("the check was cancelled")) }
 
     package func run(_ id: RunID) -> WorkflowRun? { id == run.id ? run : nil }
-    package func runs(ownedBy node: NodeID, limit: Int) -> [WorkflowRun] { [run] }
+    package func needsFetch(_ id: RunID) -> Bool { false }
+    package func fetch(_ ids: [RunID], completion: @escaping () -> Void) { completion() }
+    package func runs(ownedBy node: NodeID, _ incarnation: Incarnation) -> [RunID] { [run.id] }
 
     private func heard(_ command: Command) {
         switch command {

@@ -36,10 +36,13 @@ public final class WorkflowRuntime {
     /// Executions that only waited for the cluster when they were last looked at.
     private var resting = ChunkedSortedSet<RunID>()
     /// Runs whose place went to another run while they only wait.
-    private var parked: Set<RunID> = []
+    private var parked = ChunkedSortedSet<RunID>()
+    private var isFetching = false
 
     /// Hears of what only this node can tell: why a run does not advance here.
     public var onMessage: ((RunID, String) -> Void)?
+    /// Hears of each run that has lost its place while it only waits.
+    public var onPark: ((RunID) -> Void)?
     /// Hears when runs begin to wait because as many execute as may.
     public var onFull: (() -> Void)?
     /// Hears of calls of a context that did nothing, because they were made where they cannot be.
@@ -87,10 +90,10 @@ public final class WorkflowRuntime {
             case .checkpointRecorded(let run, let position): executions[run]?.recordEvent(at: position)
             case .completed(let run, let position):
                 executions[run]?.recordEvent(at: position)
-                if parked.contains(run) { reconcile(run) }
+                if executions[run] == nil { reconcile(run) }
             case .cancelRequested(let run):
                 executions[run]?.cancelRequested()
-                if parked.contains(run) { reconcile(run) }
+                if executions[run] == nil { reconcile(run) }
             case .waiting(let run): executions[run]?.didBecomeIdle()
             }
         }
@@ -100,7 +103,7 @@ public final class WorkflowRuntime {
     /// Takes up what the machine says this life of the node owns: after a machine has been restored.
     public func resume() {
         guard !isStopped else { return }
-        for run in runs.runs(ownedBy: node, limit: .max) where run.ownerIncarnation == incarnation { reconcile(run.id) }
+        for run in runs.runs(ownedBy: node, incarnation) { enqueue(run) }
         startQueued()
     }
 
@@ -117,7 +120,7 @@ public final class WorkflowRuntime {
         change(&registry)
         let waiting = unregistered.ordered()
         unregistered.removeAll()
-        for run in waiting { reconcile(run) }
+        for run in waiting { enqueue(run) }
         startQueued()
     }
 
@@ -132,7 +135,7 @@ public final class WorkflowRuntime {
         queue.removeAll()
         queued.removeAll()
         unregistered.removeAll()
-        parked.removeAll()
+        parked = ChunkedSortedSet()
     }
 
     /// True when no run does anything until time passes, or others bring something.
@@ -167,12 +170,24 @@ public final class WorkflowRuntime {
         }
         unregistered.remove(id)
         parked.remove(id)
-        guard run != nil, queued.insert(id).inserted else { return }
-        queue.append(id)
+        if run != nil { enqueue(id) }
+    }
+
+    private func enqueue(_ id: RunID) { if queued.insert(id).inserted { queue.append(id) } }
+
+    private func fetchQueued() {
+        guard !isFetching else { return }
+        isFetching = true
+        runs.fetch(Array(queue.prefix(64))) { [weak self] in
+            self?.isFetching = false
+            self?.startQueued()
+        }
     }
 
     private func startQueued() {
-        while !queue.isEmpty, makePlace(), let id = queue.popFirst() {
+        while let id = queue.first, makePlace() {
+            guard !runs.needsFetch(id) else { return fetchQueued() }
+            queue.removeFirst()
             queued.remove(id)
             guard let run = runs.run(id), isMine(run), executions[id] == nil else { continue }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
@@ -202,11 +217,23 @@ public final class WorkflowRuntime {
         while let id = resting.first {
             resting.remove(id)
             guard executions[id]?.onlyWaits == true else { continue }
-            drop(id)
-            parked.insert(id)
+            park(id)
             return true
         }
         return false
+    }
+
+    private func park(_ id: RunID) {
+        drop(id)
+        parked.insert(id)
+        onPark?(id)
+    }
+
+    /// The run is to leave memory. False: it executes, and has to stay.
+    public func release(_ id: RunID) -> Bool {
+        guard let execution = executions[id] else { return true }
+        if execution.onlyWaits { park(id) }
+        return executions[id] == nil
     }
 
     // MARK: - Called by executions

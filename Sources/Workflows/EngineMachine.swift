@@ -1,3 +1,4 @@
+import DequeModule
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 @_spi(Injected) import RaftoralEngine
@@ -14,6 +15,17 @@ package final class EngineMachine: StateMachine {
     private let limits: WorkflowLimits
     private let injectedBugs: NodeInjectedBugs
     private var tables = EngineTables()
+    private var batches: RunBatches
+    /// Committed entries that wait for runs of the store, or behind one that does.
+    private var waiting: Deque<WaitingEntry> = []
+    /// What this node's proposals will need.
+    private var anticipated = Needs()
+    /// The first waiting entry has been found lacking, and nothing has been fetched since.
+    private var awaitsFetch = false
+    /// Of the store that was loaded last, until the dispatcher takes them.
+    var handOuts: [HandOut] = []
+    /// Reads runs for the Swift runtime.
+    var onFetch: ([RunName], @escaping () -> Void) -> Void = { _, _ in }
     /// What applied entries have led to, until `Workflows` takes it.
     var effects = DoubleBuffer<ExecutionEffect>()
     var runtimeEffects: [Effect] = []
@@ -23,10 +35,38 @@ package final class EngineMachine: StateMachine {
     /// What the store holds is not what the machine's changes build on.
     private var mustReplaceStored = true
 
-    package static func machines(features: [any Feature.Type], _ configuration: NodeConfiguration) -> StateMachines {
+    private struct WaitingEntry {
+        let entry: AppliedEntry
+        let content: ProposedCommand.Content
+        /// It lacked nothing when it was last looked at.
+        var isReady = false
+    }
+
+    /// Sendable as the content of a `PreparedState`.
+    private struct Loaded {
+        let engine: ExecutionMachine
+        var handOuts: [HandOut] = []
+        var hasDeletedNamespaces = false
+    }
+
+    /// Runs that one fetch from the state store asks for.
+    static let fetchedCountMax = 512
+
+    /// - Parameter report: hears how far the migration of a store has come, on any thread.
+    package static func machines(
+        features: [any Feature.Type], _ configuration: NodeConfiguration,
+        report: @escaping @Sendable (String) -> Void = { _ in }
+    ) -> StateMachines {
         let (limits, injectedBugs) = (configuration.limits.workflow, configuration.injectedBugs)
-        let tables = [EngineTables.tables, SwiftRunRows.backupViews] + features.map { $0.tables }
-        return StateMachines(schema: StateSchema(version: EngineTables.schemaVersion, tables: tables)) {
+        let indexes = features.compactMap { $0.runIndex }
+        let tables =
+            [EngineTables.tables, RunTables.tables(indexes: indexes), SwiftRunRows.backupViews]
+            + features.map { $0.tables }
+        var schema = StateSchema(version: EngineTables.schemaVersion, tables: tables)
+        schema.migrate = { database throws(StorageError) in
+            for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
+        }
+        return StateMachines(schema: schema) {
             EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs)
         }
     }
@@ -35,37 +75,76 @@ package final class EngineMachine: StateMachine {
         featureTypes = features
         self.limits = limits
         self.injectedBugs = injectedBugs
+        batches = RunBatches(indexes: features.compactMap { $0.runIndex })
         guard let empty = try? Self.load(nil, group, features, limits) else { invariantBroken("an empty state loads") }
-        engine = empty
+        engine = empty.engine
         didReplaceEngine()
     }
 
     // MARK: - Applying
 
-    package func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {
+    package func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool {
+        guard !awaitsFetch, !batches.isFull(engine) else { return false }
         let proposed = proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }
+        let hasWaited = waiting.first?.entry.index == entry.index
+        guard let content = hasWaited ? waiting.first?.content : content(payload, proposed) else { return true }
+        var needs = Needs()
+        collectNeeds(of: content, at: entry.timeMilliseconds, &needs)
+        guard needs.count == 0 else {
+            if !hasWaited { waiting.prepend(WaitingEntry(entry: entry, content: content)) }
+            awaitsFetch = true
+            return false
+        }
+        if hasWaited { waiting.removeFirst() }
+        apply(content, entry, proposed)
+        return true
+    }
+
+    private func content(_ payload: ArraySlice<UInt8>, _ proposed: ProposedCommand?) -> ProposedCommand.Content? {
         assert(
             proposed?.content.map { $0 == ProposedCommand.Content(payload) } ?? true,
             "a command is read as it was written")
-        let context = ApplyContext(
+        return proposed?.content ?? ProposedCommand.Content(payload)
+    }
+
+    private func apply(_ content: ProposedCommand.Content, _ entry: AppliedEntry, _ proposed: ProposedCommand?) {
+        var context = ApplyContext(
             group: engine.group, index: entry.index, timeMilliseconds: entry.timeMilliseconds,
             origin: injectedBugs.contains(.appliesRepetitions) ? nil : entry.origin)
-        switch proposed?.content ?? ProposedCommand.Content(payload) {
-        case .own(let command)?:
+        switch content {
+        case .own(let command):
             let (result, more) = engine.apply(command, context)
             proposed?.commandResult = result
             collect(more)
             if case .settings = command { hasUrgentChange = true }
-        case .execution(let command, let offers)?:
+        case .execution(let command, let offers, let namespace):
+            context.namespace = namespace
             let (result, more) = engine.apply(command, context, offers: offers)
             proposed?.executionResult = result
             collect(more)
             switch command {
-            case .raiseLevel, .adoptFunctions: hasUrgentChange = true
+            case .raiseLevel, .adoptFunctions, .deleteNamespace, .delete: hasUrgentChange = true
             default: break
             }
-        case nil: break
         }
+    }
+
+    package func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from database: StateDatabase?)
+        throws(StorageError)
+    {
+        guard let content = ProposedCommand.Content(payload) else { return }
+        while let database {
+            var fetch = Fetch(group: engine.group, limits: limits)
+            collectNeeds(of: content, at: entry.timeMilliseconds, &fetch.needs)
+            guard fetch.needs.count > 0 else { break }
+            let result = try fetch.perform(in: database)
+            if let reason = result.failures.values.min() {
+                throw .damaged(file: database.path, offset: 0, reason: reason)
+            }
+            result.give(to: engine)
+        }
+        apply(content, entry, nil)
+        (effects, runtimeEffects) = (DoubleBuffer(), [])
     }
 
     private func collect(_ more: [ExecutionEffect]) {
@@ -76,13 +155,68 @@ package final class EngineMachine: StateMachine {
         newestEffectCount = taken.count
     }
 
+    // MARK: - What entries need
+
+    package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {
+        guard let content = content(payload, proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }) else {
+            return
+        }
+        waiting.append(WaitingEntry(entry: entry, content: content))
+    }
+
+    package func anticipate(_ proposal: AnyObject) {
+        guard anticipated.count < Self.fetchedCountMax,
+            let content = unsafeDowncast(proposal, to: ProposedCommand.self).content
+        else { return }
+        // A reset reads whole histories, which need not be read twice.
+        if case .execution(.reset, _, _) = content { return }
+        collectNeeds(of: content, at: 0, &anticipated)
+    }
+
+    private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {
+        switch content {
+        case .own(let command): engine.collectNeeds(of: command, at: milliseconds, &needs)
+        case .execution(let command, _, let namespace):
+            engine.collectNeeds(of: command, in: namespace, at: milliseconds, &needs)
+        }
+    }
+
+    /// The entry that cannot be applied before runs are fetched.
+    var blockedIndex: LogIndex? { awaitsFetch ? waiting.first?.entry.index : nil }
+
+    /// What the blocked entry lacks.
+    func blockedNeeds() -> Needs {
+        var needs = Needs()
+        if awaitsFetch, let first = waiting.first {
+            collectNeeds(of: first.content, at: first.entry.timeMilliseconds, &needs)
+        }
+        return needs
+    }
+
+    /// What entries lack, the most urgent first.
+    func takeNeeds() -> Needs {
+        var needs = blockedNeeds()
+        if awaitsFetch, needs.count == 0 { awaitsFetch = false }
+        for place in waiting.indices.dropFirst() where awaitsFetch && !waiting[place].isReady {
+            guard needs.count < Self.fetchedCountMax else { break }
+            let before = needs.count
+            collectNeeds(of: waiting[place].content, at: waiting[place].entry.timeMilliseconds, &needs)
+            waiting[place].isReady = needs.count == before
+        }
+        needs.names += anticipated.names.filter { engine.cache[$0] == nil && !engine.cache.isAbsent($0) }
+        anticipated = Needs()
+        return needs
+    }
+
+    func didFetch() { awaitsFetch = false }
+
     /// For the simulator, which asks after each entry.
     package func takeNewestRuntimeEffects() -> [Effect] {
         defer { newestEffectCount = 0 }
         return runtimeEffects.suffix(newestEffectCount)
     }
 
-    /// The runs in memory, and the variables.
+    /// The runs and the variables.
     package var counts: (runs: Int, variables: Int) {
         (engine.runCount + (engine.formerRuns?.runCount ?? 0), engine.variables.count)
     }
@@ -96,14 +230,17 @@ package final class EngineMachine: StateMachine {
 
     // MARK: - Storing
 
-    package var wantsStoring: Bool { hasUrgentChange || features.contains { $0.wantsStoring(engine) } }
+    package var wantsStoring: Bool { hasUrgentChange || batches.wantsStoring(engine) }
 
     package func fill(_ batch: inout StateBatch) {
         if mustReplaceStored { batch.replacesMachine = true }
         (hasUrgentChange, mustReplaceStored) = (false, false)
         tables.fill(&batch, from: engine)
+        batches.fill(&batch, from: engine)
         for feature in features { feature.fill(&batch, from: engine) }
     }
+
+    package func didStore() { batches.didStore(engine) }
 
     package var preparation: @Sendable (StoredState) throws -> PreparedState {
         { [group = engine.group, featureTypes, limits] in PreparedState(try Self.load($0, group, featureTypes, limits))
@@ -112,19 +249,25 @@ package final class EngineMachine: StateMachine {
 
     private static func load(
         _ stored: StoredState?, _ group: GroupID, _ features: [any Feature.Type], _ limits: WorkflowLimits
-    ) throws -> ExecutionMachine {
+    ) throws -> Loaded {
         let engine = ExecutionMachine(group: group, limits: limits)
-        if let stored { try EngineTables.load(stored, into: engine) }
+        var loaded = Loaded(engine: engine)
+        if let stored {
+            try EngineTables.load(stored, into: engine)
+            loaded.handOuts = try HandOut.read(
+                since: engine.newestMilliseconds &- RecentTasks.keptMilliseconds,
+                of: engine.namespaces.all.map(\.number), in: stored.database)
+            loaded.hasDeletedNamespaces =
+                try stored.database.number("SELECT count(*) FROM namespaces WHERE record IS NULL") > 0
+        }
         engine.components = try features.map { try $0.init(stored, in: engine) }
-        return engine
+        return loaded
     }
 
     package func take(_ prepared: PreparedState) {
-        guard let engine = prepared.content as? ExecutionMachine else {
-            invariantBroken("it was prepared for this group")
-        }
-        self.engine = engine
-        mustReplaceStored = false
+        guard let loaded = prepared.content as? Loaded else { invariantBroken("it was prepared for this group") }
+        (engine, handOuts, batches.hasMore) = (loaded.engine, loaded.handOuts, loaded.hasDeletedNamespaces)
+        (waiting, awaitsFetch, anticipated, mustReplaceStored) = ([], false, Needs(), false)
         didReplaceEngine()
     }
 
@@ -136,7 +279,6 @@ package final class EngineMachine: StateMachine {
     private func didReplaceEngine() {
         features = engine.components.compactMap { $0 as? any Feature }
         tables = EngineTables(storing: engine)
-        engine.trackChanges()
         engine.injectedBugs.appendsDuringTasks = injectedBugs.contains(.appendsDuringTasks)
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
@@ -151,8 +293,16 @@ package final class EngineMachine: StateMachine {
 extension EngineMachine: FunctionRuns {
     package func run(_ id: RunID) -> WorkflowRun? { engine.function(id) }
 
-    package func runs(ownedBy node: NodeID, limit: Int) -> [WorkflowRun] {
-        engine.functions(ownedBy: node, limit: limit)
+    package func needsFetch(_ id: RunID) -> Bool {
+        engine.cache[id.index] == nil && !engine.cache.isAbsent(.index(id.index))
+    }
+
+    package func fetch(_ ids: [RunID], completion: @escaping () -> Void) {
+        onFetch(ids.filter(needsFetch).map { .index($0.index) }, completion)
+    }
+
+    package func runs(ownedBy node: NodeID, _ incarnation: Incarnation) -> [RunID] {
+        engine.functions(ownedBy: node) { $0 == incarnation }
     }
 
     package var replicatedLimits: WorkflowLimits? { engine.settings == nil ? nil : engine.limits }

@@ -1,23 +1,36 @@
 import RaftoralEngine
 import RaftoralRouter
 import RaftoralStorage
+import RaftoralTemporalMessages
 
 /// A part of the product with its own commands, tables, calls and jobs. An instance is the feature's replicated state in one group.
-/// `Node.features` lists all of them.
+/// `Node.features` lists all of them. Only `init` and `start` have no default.
 package protocol Feature: Component, SendableMetatype {
     static var tables: Tables { get }
+    /// Keeps rows for each run in these tables.
+    static var runIndex: (any RunIndex.Type)? { get }
+    /// Brings the rows of an earlier release into the present tables. Called whenever a store is opened.
+    static func migrate(_ database: StateDatabase, indexes: [any RunIndex.Type], report: (String) -> Void)
+        throws(StorageError)
     /// Runs on any thread, after the engine has been loaded. `stored` is nil for a group without state.
     init(_ stored: StoredState?, in engine: ExecutionMachine) throws
     /// Adds the rows that have changed since the last batch; all rows if the batch replaces the machine.
     func fill(_ batch: inout StateBatch, from engine: ExecutionMachine)
-    /// The next batch is not to wait for more changes.
-    func wantsStoring(_ engine: ExecutionMachine) -> Bool
     /// Serves the feature's calls, and adds its jobs.
     static func start(in workflows: Workflows, _ router: Router)
 }
 
 extension Feature {
-    package func wantsStoring(_ engine: ExecutionMachine) -> Bool { false }
+    package static var tables: Tables { Tables(creation: "", removal: "") }
+    package static var runIndex: (any RunIndex.Type)? { nil }
+    package static func migrate(_: StateDatabase, indexes _: [any RunIndex.Type], report _: (String) -> Void)
+        throws(StorageError)
+    {}
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {}
+    package func apply(_: ExecutionCommand, at _: Int64, in _: ExecutionMachine) throws(ExecutionRejection)
+        -> ExecutionResult?
+    { nil }
+    package func hasSameState(as other: any Component) -> Bool { true }
 }
 
 extension ExecutionMachine {

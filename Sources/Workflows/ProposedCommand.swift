@@ -10,7 +10,7 @@ final class ProposedCommand {
     enum Content: Equatable {
         /// Of Raftoral's own API, or of a Swift workflow.
         case own(Command)
-        case execution(ExecutionCommand, offers: [TaskOffer])
+        case execution(ExecutionCommand, offers: [TaskOffer], namespace: String)
     }
 
     /// Saves this node's machine from decoding the entry, which is a tenth of all work. Nil when a text may have a NUL, which the
@@ -30,7 +30,8 @@ extension ProposedCommand.Content {
             return
         }
         guard let inner = try? ExecutionCommand(stored: input.command) else { return nil }
-        self = .execution(inner, offers: input.offers.compactMap { try? TaskOffer(decoding: $0) })
+        self = .execution(
+            inner, offers: input.offers.compactMap { try? TaskOffer(decoding: $0) }, namespace: input.namespace)
     }
 }
 
@@ -46,12 +47,15 @@ extension Group {
 
     /// Precondition: no text of the command has a NUL.
     package func propose(
-        _ command: ExecutionCommand, offers: [TaskOffer] = [],
+        _ command: ExecutionCommand, offers: [TaskOffer] = [], in namespace: String = "",
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        let proposal = ProposedCommand(.execution(command, offers: offers))
-        let payload = Command.execution(.init(command: command.encoded(), offers: offers.map { $0.encoded() }))
-            .encoded()
+        let namespace = namespace == defaultNamespace ? "" : namespace
+        let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace))
+        let payload = Command.execution(
+            .init(command: command.encoded(), offers: offers.map { $0.encoded() }, namespace: namespace)
+        )
+        .encoded()
         let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
         let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
         propose(payload, proposal, byteCountMax: byteCountMax) { outcome in

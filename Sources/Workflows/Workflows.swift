@@ -12,9 +12,6 @@ import RaftoralTemporalMessages
 /// The workflows of one group on this node: passes what the engine has applied to the task queues, the waiting calls and the Swift
 /// runtime, and gives the handlers of both APIs and of the features their way to the log. Confined to the loop.
 package final class Workflows: GroupService {
-    /// The one namespace that there is.
-    package static let namespace = "default"
-
     package let group: any Group
     package let node: NodeContext
     package let machine: EngineMachine
@@ -32,13 +29,20 @@ package final class Workflows: GroupService {
         ownership = RunOwnership(group, machine, registry: registry)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         jobs = [SettingsReconciler(group, machine)]
+        runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
+        machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
+            loader?.fetch(names) { failure in
+                if failure == nil { completion() } else { _ = clock.schedule(after: .seconds(1), completion) }
+            }
+        }
     }
 
     package var engine: ExecutionMachine { machine.engine }
 
     /// Serves both APIs.
     package func register(on router: Router) {
-        router.namespaces = [Self.namespace] + (node.configuration.development?.namespaces ?? [])
+        router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
+        router.catchUp = { [self] call, body in read(for: call) { _ in body() } }
         router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }
         router.obstacleToRuns = { [self] in node.phase == .stopped ? nil : conversionObstacle }
         WorkflowService(workflows: self).register(on: router)
@@ -64,10 +68,10 @@ package final class Workflows: GroupService {
 
     /// Proposes the command, and answers the call with what `response` makes of its result.
     package func execute(
-        _ command: ExecutionCommand, for call: any ServiceCall,
+        _ command: ExecutionCommand, in namespace: String, for call: any ServiceCall,
         response: @escaping (ExecutionResult) -> (any WireMessage)?
     ) {
-        dispatcher.propose(command) { call.respond(to: $0, with: response) }
+        dispatcher.propose(command, in: namespace) { call.respond(to: $0, with: response) }
     }
 
     /// As the other `execute`, for the commands of Raftoral's own API.
@@ -109,16 +113,16 @@ package final class Workflows: GroupService {
         dispatcher.followLeader()
         guard !machine.effects.isEmpty else { return }
         var effects = machine.effects.take()
-        if effects.contains(where: \.isForgotten) { runs.evictedAt = group.appliedIndex }
         dispatcher.handle(effects)
         runs.waiters.handle(effects)
         deadlines.advanceDueRuns()
         machine.effects.release(&effects)
     }
 
+    package func didTurn() { runs.loader.didTurn() }
+
     package func didInstallSnapshot() {
-        // The store has what the snapshot's machine had evicted only once it has taken the image over.
-        runs.evictedAt = group.appliedIndex
+        dispatcher.takeHandOuts()
         ownership.didInstallSnapshot()
         runs.waiters.recheckAll()
         for job in jobs { job.didInstallSnapshot() }
@@ -158,16 +162,22 @@ package final class Workflows: GroupService {
         exposition.gauge("raftoral_waiting_results", "Calls that wait for a run.", runs.waiters.count)
         for status in WorkflowStatus.allCases {
             exposition.gauge(
-                "raftoral_workflow_runs", "Runs that are remembered, by status.",
+                "raftoral_workflow_runs", "Runs that are stored, by status.",
                 engine.count(of: status),
                 labels + [("status", "\(status)")])
         }
         exposition.gauge(
-            "raftoral_workflow_state_bytes", "Runs and variables, as they count for the limit of the state.",
+            "raftoral_workflow_state_bytes", "What counts for the limit of the state: the variables.",
             engine.byteCount + engine.otherByteCount, labels)
         exposition.gauge(
             "raftoral_workflow_state_bytes_max", "The limit of the state.", node.limits.workflow.stateByteCountMax,
             labels)
+        exposition.gauge("raftoral_cached_runs", "Runs in memory.", engine.cache.count, labels)
+        exposition.gauge("raftoral_cache_bytes", "Memory of these runs.", engine.cache.byteCount, labels)
+        exposition.gauge(
+            "raftoral_cache_bytes_max", "The limit of this memory.", engine.limits.cacheByteCountMax, labels)
+        exposition.counter(
+            "raftoral_cache_fetches_total", "Reads of runs from the state store.", runs.loader.fetchCount, labels)
         exposition.gauge("raftoral_variables", "Variables.", engine.variables.count, labels)
         exposition.gauge(
             "raftoral_workflow_executing", "Runs that this node executes.", runtime.executingRunCount, labels)
@@ -185,7 +195,8 @@ package final class Workflows: GroupService {
 
     /// True when no Swift workflow does anything until time passes, or a call comes.
     package var isAtRest: Bool {
-        group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && ownership.runtime.isAtRest
+        group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && runs.loader.isIdle
+            && ownership.runtime.isAtRest
             && (millisecondsToNextDeadline ?? 1) > 0
     }
 

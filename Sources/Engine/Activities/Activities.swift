@@ -72,7 +72,8 @@ extension Execution {
         _ start: ExecutionCommand.StartActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         guard let place = activities.place(ofEvent: start.scheduledEventID), activities[place].isWaiting,
-            activities[place].attempt == start.attempt
+            activities[place].attempt == start.attempt,
+            start.taskQueue.isEmpty || start.taskQueue.isExactly(activities[place].attributes.taskQueue?.name ?? "")
         else { throw .notFound("the activity task is gone") }
         return .task(handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
     }

@@ -4,7 +4,6 @@ import RaftoralTemporalMessages
 extension Execution {
     /// Open children of one run.
     static let openChildCountMax = 2_000
-    static let namespace = "default"
 
     func place(ofChild initiatedEventID: Int64) -> Int? {
         // They are in the order of these events.
@@ -39,12 +38,12 @@ extension Execution {
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }
         if change.rules.recordsDetails {
             if child.workflowIDReusePolicy == .unspecified { child.workflowIDReusePolicy = .allowDuplicate }
-            child.searchAttributes?.addTypes(change.attributeTypes)
+            child.searchAttributes?.addTypes(attributeTypes)
         }
         let initiatedID = append(
             .startChildWorkflowExecutionInitiatedEventAttributes(
                 Temporal.StartChildWorkflowExecutionInitiatedEventAttributes(
-                    namespace: Self.namespace, workflowID: child.workflowID, workflowType: child.workflowType,
+                    namespace: namespace, workflowID: child.workflowID, workflowType: child.workflowType,
                     taskQueue: child.taskQueue, input: child.input,
                     workflowExecutionTimeout: child.workflowExecutionTimeout,
                     workflowRunTimeout: child.workflowRunTimeout, workflowTaskTimeout: child.workflowTaskTimeout,
@@ -94,7 +93,7 @@ extension Execution {
             [
                 .childWorkflowExecutionStartedEventAttributes(
                     Temporal.ChildWorkflowExecutionStartedEventAttributes(
-                        namespace: Self.namespace, initiatedEventID: initiatedID,
+                        namespace: namespace, initiatedEventID: initiatedID,
                         workflowExecution: state.children[place].execution, workflowType: child.workflowType,
                         header: child.header))
             ], &change)
@@ -138,27 +137,27 @@ extension Execution {
         case .workflowExecutionCompletedEventAttributes(let end):
             return .childWorkflowExecutionCompletedEventAttributes(
                 .init(
-                    result: end.result, namespace: Self.namespace, workflowExecution: child, workflowType: type,
+                    result: end.result, namespace: namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionFailedEventAttributes(let end):
             return .childWorkflowExecutionFailedEventAttributes(
                 .init(
-                    failure: end.failure, namespace: Self.namespace, workflowExecution: child, workflowType: type,
+                    failure: end.failure, namespace: namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionCanceledEventAttributes(let end):
             return .childWorkflowExecutionCanceledEventAttributes(
                 .init(
-                    details: end.details, namespace: Self.namespace, workflowExecution: child, workflowType: type,
+                    details: end.details, namespace: namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionTimedOutEventAttributes(let end):
             return .childWorkflowExecutionTimedOutEventAttributes(
                 .init(
-                    namespace: Self.namespace, workflowExecution: child, workflowType: type,
+                    namespace: namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionTerminatedEventAttributes:
             return .childWorkflowExecutionTerminatedEventAttributes(
                 .init(
-                    namespace: Self.namespace, workflowExecution: child, workflowType: type,
+                    namespace: namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         default: return nil
         }

@@ -5,16 +5,21 @@ import RaftoralTemporalMessages
 extension ExecutionMachine {
     /// As many messages as one entry delivers; the leader has others follow at once. An entry takes no longer than that, however
     /// many children a workflow has.
-    private static let deliveryCountMax = 256
+    static let deliveryCountMax = 256
 
     func deliver(_ change: inout Change) {
         var left = Self.deliveryCountMax
         while left > 0, let index = change.senders.popFirst() {
-            guard let sender = runs[index], let message = sender.state.outbox.first else { continue }
+            guard let sender = cache[index], let message = sender.state.outbox.first else { continue }
             // An entry begins one run at most, which is known by the entry's index.
-            if case .startChild = message.content, runs[change.index] != nil { continue }
+            if case .startChild = message.content, cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now { continue }
-            if mustWait(message, of: sender, change) {
+            if rules.readsStore, let content = message.content,
+                !sender.names(for: content).allSatisfy(change.receivers.contains)
+            {
+                continue
+            }
+            if mustWait(message, of: sender) {
                 update(sender, &change) { $0.putOffMessages($1) }
                 continue
             }
@@ -34,19 +39,13 @@ extension ExecutionMachine {
         }
     }
 
-    /// A child waits for room in a full cluster, and a signal for the end of a protected task.
-    private func mustWait(_ message: OutgoingMessage, of sender: Execution, _ change: borrowing Change) -> Bool {
-        switch message.content {
-        case .startChild(let child):
-            let isWanted = sender.isRunning || child.parentClosePolicy == .abandon
-            return rules.recoversWhenFull && isWanted && !hasCapacity(forChildOf: sender, change)
-        case .signal(let signal):
-            return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.isTaskProtected == true
-        default: return false
-        }
+    /// A signal waits for the end of a protected task.
+    private func mustWait(_ message: OutgoingMessage, of sender: Execution) -> Bool {
+        guard case .signal(let signal) = message.content else { return false }
+        return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.isTaskProtected == true
     }
 
-    /// The workflow id of a child that waits until an entry says which run the id had last.
+    /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
     public func idToLookUp(for message: OutgoingMessage) -> String? {
         guard case .startChild(let child)? = message.content,
             needsFormerRun(child.workflowID, child.workflowIDReusePolicy)
@@ -62,10 +61,8 @@ extension ExecutionMachine {
         case .signal(let signal): deliver(signal, message, from: sender, &change)
         case .cancel(let cancel): deliver(cancel, message, from: sender, &change)
         case .childEnd(let end):
-            guard let parent = runs[end.run], let attributes = end.event.attributes else { return }
+            guard let parent = lookUp(.index(end.run)), let attributes = end.event.attributes else { return }
             update(parent, &change) { run, change in
-                // Its next child may have waited for this one.
-                run.state.outboxMilliseconds = 0
                 run.childEnded(attributes, &change)
                 return .done
             }
@@ -87,7 +84,7 @@ extension ExecutionMachine {
             report(
                 .startChildWorkflowExecutionFailedEventAttributes(
                     Temporal.StartChildWorkflowExecutionFailedEventAttributes(
-                        namespace: Execution.namespace, workflowID: child.workflowID, workflowType: child.workflowType,
+                        namespace: scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
                         cause: cause, control: child.control, initiatedEventID: message.initiatedEventID)), to: parent,
                 &change)
         }
@@ -129,17 +126,17 @@ extension ExecutionMachine {
         }
     }
 
-    /// There is one namespace.
-    private func isKnown(_ namespace: String) -> Bool { namespace.isEmpty || namespace == Execution.namespace }
+    /// No workflow reaches into another namespace.
+    private func isKnown(_ namespace: String) -> Bool { namespace.isEmpty || namespace.isExactly(scope.name) }
 
     /// How the server calls itself in histories, as workers know it.
     static let identity = "history-service"
 
     /// The run that continues with the chain in which `execution` is.
     private func current(_ execution: Temporal.WorkflowExecution?) -> Execution? {
-        guard let execution, let newest = run(workflowID: execution.workflowID) else { return nil }
+        guard let execution, let newest = lookUp(workflowID: execution.workflowID) else { return nil }
         if execution.runID.isEmpty || newest.state.firstRunID == execution.runID { return newest }
-        return run(workflowID: execution.workflowID, runID: execution.runID)
+        return lookUp(workflowID: execution.workflowID, runID: execution.runID)
     }
 
     // MARK: - Other workflows
@@ -149,7 +146,7 @@ extension ExecutionMachine {
         _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: Execution
     ) -> Execution? {
         guard let execution, !rules.isSame(execution.workflowID, sender.request.workflowID) else { return nil }
-        guard childOnly else { return run(workflowID: execution.workflowID, runID: execution.runID) }
+        guard childOnly else { return lookUp(workflowID: execution.workflowID, runID: execution.runID) }
         return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
     }
 
@@ -164,7 +161,7 @@ extension ExecutionMachine {
                 .signalExternalWorkflowExecutionFailedEventAttributes(
                     Temporal.SignalExternalWorkflowExecutionFailedEventAttributes(
                         cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: Execution.namespace,
+                        namespace: scope.name,
                         workflowExecution: signal.execution, initiatedEventID: message.initiatedEventID,
                         control: signal.control)), to: sender, &change)
         }
@@ -178,7 +175,7 @@ extension ExecutionMachine {
         report(
             .externalWorkflowExecutionSignaledEventAttributes(
                 Temporal.ExternalWorkflowExecutionSignaledEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: Execution.namespace,
+                    initiatedEventID: message.initiatedEventID, namespace: scope.name,
                     workflowExecution: signal.execution, control: signal.control)), to: sender, &change)
     }
 
@@ -194,7 +191,7 @@ extension ExecutionMachine {
                 .requestCancelExternalWorkflowExecutionFailedEventAttributes(
                     Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes(
                         cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: Execution.namespace,
+                        namespace: scope.name,
                         workflowExecution: cancel.execution, initiatedEventID: message.initiatedEventID,
                         control: cancel.control)), to: sender, &change)
         }
@@ -208,7 +205,7 @@ extension ExecutionMachine {
         report(
             .externalWorkflowExecutionCancelRequestedEventAttributes(
                 Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: Execution.namespace,
+                    initiatedEventID: message.initiatedEventID, namespace: scope.name,
                     workflowExecution: cancel.execution)), to: sender, &change)
     }
 

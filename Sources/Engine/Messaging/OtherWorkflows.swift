@@ -42,7 +42,7 @@ extension Execution {
         let initiatedID = append(
             .signalExternalWorkflowExecutionInitiatedEventAttributes(
                 Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: Self.namespace,
+                    workflowTaskCompletedEventID: completedID, namespace: namespace,
                     workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
                     control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
             change, userMetadata: metadata)
@@ -57,7 +57,7 @@ extension Execution {
         let initiatedID = append(
             .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(
                 Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: Self.namespace,
+                    workflowTaskCompletedEventID: completedID, namespace: namespace,
                     workflowExecution: cancel.execution, control: cancel.control,
                     childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
             change, userMetadata: metadata)

@@ -21,8 +21,8 @@ extension Execution {
             try requireRoomForSignalID(change)
         }
         if isTaskProtected { throw .closing }
-        if isFunction, history.bytes.count + request.input.count > change.limits.historyByteCountPerRunMax {
-            throw .invalid("the workflow's history has \(history.bytes.count) bytes, and no space for the signal")
+        if isFunction, history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
+            throw .invalid("the workflow's history has \(history.byteCount) bytes, and no space for the signal")
         }
         if isRemembered { remember(signal: request.requestID, change) }
         record([.workflowExecutionSignaledEventAttributes(request.attributes)], links: request.links, &change)

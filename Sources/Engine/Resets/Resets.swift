@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 // Resets: a new run continues from an earlier workflow task of another one, with the signals and updates that came after it.
@@ -10,7 +11,7 @@ extension ExecutionMachine {
         guard let workflowID = request.workflowExecution?.workflowID, !workflowID.isEmpty else {
             throw .invalid("WorkflowId is not set on request.")
         }
-        let newest = run(workflowID: workflowID)
+        let newest = lookUp(workflowID: workflowID)
         if let newest, !request.requestID.isEmpty, rules.isSame(newest.state.resetRequestID, request.requestID) {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
@@ -28,7 +29,7 @@ extension ExecutionMachine {
         var restored = base.restored(before: finishID, reset, change)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
-        if runs[base.id.index] != nil {
+        if run(base.id.index) != nil {
             update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
         // The end of a run makes the machine forget others, and children of this one may be among them.
@@ -56,27 +57,65 @@ extension ExecutionMachine {
     }
 
     /// The run to reset, followed by those that continued it as new.
-    private func chain(of reset: ExecutionCommand.Reset, _ forgotten: [ForgottenRun]) throws(ExecutionRejection)
+    private func chain(of reset: ExecutionCommand.Reset, _ brought: [ForgottenRun]) throws(ExecutionRejection)
         -> [Execution]
     {
-        var forgotten = forgotten.compactMap { run in
+        var brought = brought.compactMap { run in
             try? Execution(
-                StoredExecution(
-                    index: run.run, state: ExecutionState(stored: run.state), firstEventID: 1, events: run.history),
-                group: group)
+                of: ExecutionState(stored: run.state), id: RunID(group: group, index: run.run), history: run.history)
         }[...]
+        if rules.readsStore {
+            let chain = storedChain(of: reset, in: scope, lookUp) { _ in true }
+            guard let base = chain.runs.first else { throw .notFound("workflow execution not found") }
+            // A proposer that still followed level 6 has brought the base.
+            guard chain.isWhole, brought.first?.id != base.id else { throw .outdated }
+            return [base] + brought + chain.runs.dropFirst()
+        }
         let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
         var chain: [Execution] = []
         var next: String? = wanted.runID
         while let runID = next {
             // Runs are forgotten in the order of their ends, so the forgotten ones come first.
-            guard let run = run(workflowID: wanted.workflowID, runID: runID) ?? forgotten.popFirst() else {
+            guard let run = lookUp(workflowID: wanted.workflowID, runID: runID) ?? brought.popFirst() else {
                 throw .outdated
             }
             chain.append(run)
             next = run.continuedRunID
         }
         return chain
+    }
+
+    /// The run to reset, and those that continued it which the reset has not brought along. These were running, or had not begun,
+    /// when the reset was proposed, so they are few.
+    private func storedChain(
+        of reset: ExecutionCommand.Reset, in namespace: Namespace, _ lookUp: (RunName) -> Execution?,
+        hasHistory: (Execution) -> Bool
+    ) -> (runs: [Execution], isWhole: Bool) {
+        let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
+        let hasBrought = !reset.forgotten.isEmpty || reset.pieceByteCount > 0
+        var (runs, next): ([Execution], String?) = ([], wanted.runID)
+        while let runID = next {
+            guard runs.count < 8,
+                let run = lookUp(RunName(workflowID: wanted.workflowID, runID: runID, in: namespace.number)),
+                isRun(run, of: wanted.workflowID, in: namespace.number), hasHistory(run)
+            else { return (runs, false) }
+            next = runs.isEmpty && hasBrought ? (reset.nextRunID.isEmpty ? nil : reset.nextRunID) : run.continuedRunID
+            runs.append(run)
+        }
+        return (runs, true)
+    }
+
+    /// Looks up all that applying the reset will.
+    func readRuns(
+        of reset: ExecutionCommand.Reset, in namespace: Namespace, _ lookUp: (RunName) -> Execution?,
+        hasHistory: (Execution) -> Bool
+    ) {
+        guard let base = storedChain(of: reset, in: namespace, lookUp, hasHistory: hasHistory).runs.first else {
+            return
+        }
+        let children =
+            base.openChildren(before: reset.request.workflowTaskFinishEventID) + base.state.children.map(\.execution)
+        for child in children where !child.runID.isEmpty { _ = lastRun(of: child, in: namespace, lookUp) }
     }
 
     /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
@@ -108,15 +147,22 @@ extension ExecutionMachine {
 
     // MARK: - Children
 
-    /// The last run of the chain that `child` began, unless the machine has forgotten it.
-    private func lastRun(of child: Temporal.WorkflowExecution) -> Execution? {
-        if let newest = run(workflowID: child.workflowID), newest.state.firstRunID == child.runID { return newest }
-        var last = run(workflowID: child.workflowID, runID: child.runID)
+    /// The last run of the chain that `child` began, unless it is gone.
+    private func lastRun(
+        of child: Temporal.WorkflowExecution, in namespace: Namespace, _ lookUp: (RunName) -> Execution?
+    ) -> Execution? {
+        func run(_ runID: String) -> Execution? {
+            lookUp(RunName(workflowID: child.workflowID, runID: runID, in: namespace.number)).flatMap {
+                isRun($0, of: child.workflowID, in: namespace.number) ? $0 : nil
+            }
+        }
+        if let newest = run(""), newest.state.firstRunID == child.runID { return newest }
+        var last = run(child.runID)
         while let current = last {
             if current.state.resetRun > 0 {
-                last = runs[current.state.resetRun]
-            } else if let next = current.history.event(current.history.count)?.attributes?.nextRunID {
-                last = run(workflowID: child.workflowID, runID: next)
+                last = lookUp(.index(current.state.resetRun))
+            } else if let next = current.nextRunID {
+                last = run(next)
             } else {
                 break
             }
@@ -126,24 +172,16 @@ extension ExecutionMachine {
 
     /// A guess at how a child has ended could make its parent do the work again.
     private func requireChildren(of base: Execution, before finishID: Int64) throws(ExecutionRejection) {
-        var open: [Temporal.ChildWorkflowExecutionStartedEventAttributes] = []
-        for id in 1...base.history.count {
-            let event = base.history.event(id)?.attributes
-            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
-            {
-                open.append(child)
-            }
-            if let ended = event?.endedChild { open.removeAll { $0.initiatedEventID == ended } }
-        }
-        guard let lost = open.compactMap(\.workflowExecution).first(where: { lastRun(of: $0) == nil }) else { return }
+        guard let lost = base.openChildren(before: finishID).first(where: { lastRun(of: $0, in: scope, lookUp) == nil })
+        else { return }
         throw .precondition(
-            "the result of child '\(lost.workflowID)' is no longer in memory: reset a later run, or to an event before the child"
+            "the result of child '\(lost.workflowID)' is not known any more: reset a later run, or to an event before the child"
         )
     }
 
     /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
     private func report(_ child: PendingChild, to run: Execution, _ change: inout Change) {
-        guard !child.execution.runID.isEmpty, let last = lastRun(of: child.execution) else { return }
+        guard !child.execution.runID.isEmpty, let last = lastRun(of: child.execution, in: scope, lookUp) else { return }
         if let event = last.history.event(last.history.count)?.attributes,
             let end = last.childEnd(event, child.initiatedEventID)
         {
@@ -162,6 +200,20 @@ extension Execution {
 
     /// The run that has continued this one as new, retried it, or followed it by cron.
     public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
+
+    /// The children from before event `finishID` whose ends the history does not have.
+    fileprivate func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
+        var open: [Temporal.ChildWorkflowExecutionStartedEventAttributes] = []
+        for id in 1...history.count {
+            let event = history.event(id)?.attributes
+            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
+            {
+                open.append(child)
+            }
+            if let ended = event?.endedChild { open.removeAll { $0.initiatedEventID == ended } }
+        }
+        return open.compactMap(\.workflowExecution)
+    }
 
     /// What the run was just before event `finishID`. Its timeouts begin again.
     fileprivate func restored(

@@ -3,7 +3,7 @@ import RaftoralTemporalMessages
 // What happens in a run because time passes. A command says that something is due; what it is stands in the state.
 extension Execution {
     /// When the leader has to propose that the run advances. What it has to tell others is due at once, unless it was put off.
-    var wakeMilliseconds: Int64? {
+    package var wakeMilliseconds: Int64? {
         let next = isRunning ? nextDeadlineMilliseconds : nil
         return state.outbox.isEmpty ? next : min(state.outboxMilliseconds, next ?? .max)
     }

@@ -12,7 +12,7 @@ public final class Execution {
     public internal(set) var activities: PendingList<PendingActivity>
     public internal(set) var timers: PendingList<PendingTimer>
     public internal(set) var history = EventLog()
-    /// Of all that it takes in memory and in a store, about.
+    /// Of its state and its whole history, about.
     private(set) var byteCount = 0
     /// The run as the runtimes of nodes know it; nil when workers execute it. An ended one is without its records.
     public internal(set) var function: WorkflowRun?
@@ -28,6 +28,12 @@ public final class Execution {
     var knownDeadline: Int64?
     /// Events that a store has, or has been given.
     var storedEventCount: Int64 = 0
+    /// Its place in this node's cache.
+    var cached = RunCache.Entry()
+    /// Below level 7: entries find it no more.
+    package internal(set) var isForgotten = false
+    /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.
+    package internal(set) var space: Namespace?
     /// Of the payloads of buffered events.
     private(set) var bufferedByteCount = 0
     /// Of what rarely changes.
@@ -39,7 +45,7 @@ public final class Execution {
     var signalIndex: Set<UTF8Key>?
     /// Attempts that waited for a worker and wait no more, until the machine has made effects of them.
     var withdrawnActivities: [Int64] = []
-    lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: Self.namespace)
+    package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespace)
 
     init(id: RunID, state: ExecutionState) {
         self.id = id
@@ -62,6 +68,9 @@ public final class Execution {
         if !timers.isEmpty { whole.timers = Array(timers) }
         return whole
     }
+
+    public var namespace: String { space?.name ?? defaultNamespace }
+    var attributeTypes: SearchAttributeTypes { space?.record.searchAttributes ?? [:] }
 
     public var request: Temporal.StartWorkflowExecutionRequest { state.request }
     public var isRunning: Bool { state.status == .running }
@@ -191,7 +200,7 @@ public final class Execution {
         state.closedMilliseconds = change.now
         state.closedIndex = change.index
         state.eventCount = history.count
-        state.historyByteCount = Int64(history.bytes.count)
+        state.historyByteCount = Int64(history.byteCount)
         state.workflowTask = nil
         if !activities.isEmpty {
             for activity in activities { withdraw(activity) }
@@ -241,8 +250,8 @@ public final class Execution {
         // Functions have limits for what they record. Only signals of other workflows can go far beyond them.
         let isTooLong =
             isFunction
-            ? history.bytes.count >= 2 * change.limits.historyByteCountPerRunMax
-            : history.count >= Self.eventCountMax || history.bytes.count >= Self.historyByteCountMax
+            ? history.byteCount >= 2 * change.limits.historyByteCountPerRunMax
+            : history.count >= Self.eventCountMax || history.byteCount >= Self.historyByteCountMax
         guard isTooLong else { return }
         let attributes = Temporal.WorkflowExecutionTerminatedEventAttributes(
             reason: "Workflow history size / count exceeds limit.", identity: "history-service")
@@ -269,8 +278,15 @@ public final class Execution {
     /// Of what commands and reports of activities make grow outside the history.
     var openByteCount: Int { activities.byteCount + timers.byteCount + outboxByteCount }
 
+    /// What it takes in memory, with the objects and the tables of the cache that it needs. Measured.
+    package var memoryByteCount: Int {
+        let parts = byteCount - history.byteCount - 8 * Int(history.count)
+        return 2_000 + parts + 2 * (activities.byteCount + timers.byteCount) + history.memoryByteCount
+            + (function?.byteCount ?? 0)
+    }
+
     func refreshByteCount() {
-        var count = 600 + history.bytes.count + 8 * Int(history.count) + requestByteCount + openByteCount
+        var count = 600 + history.byteCount + 8 * Int(history.count) + requestByteCount + openByteCount
         count += state.bufferedEvents.count * 100 + bufferedByteCount
         count += state.signalRequestIDs.count * 60 + state.children.count * 200
         for place in state.updates.indices { count += 100 + (state.updates[place].request?.input.count ?? 0) }

@@ -3,19 +3,19 @@ import RaftoralTemporalMessages
 /// The JSON (RFC 8259) of a search attribute: null, one value, or a list of values.
 ///
 /// Replicas must agree on what is valid, so this does not depend on the JSON library of a node.
-struct SearchAttributeValue {
-    private enum Scalar {
-        case bool, integer, fraction
+package struct SearchAttributeValue {
+    package enum Scalar {
+        case bool(Bool), integer(Int64), fraction(Double)
         /// Between the quotes, with its escapes.
         case text(ArraySlice<UInt8>)
     }
 
-    private var scalars: [Scalar] = []
+    package private(set) var scalars: [Scalar] = []
     private var isList = false
     private var rest: ArraySlice<UInt8>
 
     /// Nil: it is none of these.
-    init?(_ json: [UInt8]) {
+    package init?(_ json: [UInt8]) {
         rest = json[...]
         if take("[") {
             isList = true
@@ -38,7 +38,7 @@ struct SearchAttributeValue {
             case (.text, .text), (.keyword, .text), (.bool, .bool), (.int, .integer): true
             case (.double, .integer), (.double, .fraction), (.unspecified, _), (.unrecognized, _): true
             case (.keywordList, .text): isList
-            case (.datetime, .text(let text)): Self.isTime(text)
+            case (.datetime, .text(let text)): Self.microseconds(text) != nil
             default: false
             }
         }
@@ -55,7 +55,7 @@ struct SearchAttributeValue {
 
     private mutating func scalar() -> Scalar? {
         if take("\"") { return text() }
-        return take("true") || take("false") ? .bool : number()
+        return take("true") ? .bool(true) : take("false") ? .bool(false) : number()
     }
 
     private mutating func text() -> Scalar? {
@@ -84,11 +84,13 @@ struct SearchAttributeValue {
             _ = rest.take("+") || rest.take("-")
             guard rest.takeDigits() else { return nil }
         }
-        return Int64(String(decoding: start[..<rest.startIndex], as: UTF8.self)) == nil ? .fraction : .integer
+        let text = String(decoding: start[..<rest.startIndex], as: UTF8.self)
+        return Int64(text).map(Scalar.integer) ?? .fraction(Double(text) ?? 0)
     }
 
-    /// `date-time` of RFC 3339 §5.6, as far as both Go and Python read it: from the year 1, without leap seconds.
-    private static func isTime(_ text: ArraySlice<UInt8>) -> Bool {
+    /// A `date-time` of RFC 3339 §5.6 as microseconds since 1970, as far as both Go and Python read it: from the year 1, without
+    /// leap seconds. Nil: the text is none.
+    package static func microseconds(_ text: ArraySlice<UInt8>) -> Int64? {
         var rest = text
         func number(_ range: ClosedRange<Int>, digits: Int = 2, then separator: String = "") -> Int? {
             var field = rest.prefix(digits)
@@ -98,19 +100,50 @@ struct SearchAttributeValue {
             else { return nil }
             return value
         }
-        guard let year = number(1...9999, digits: 4, then: "-"), let month = number(1...12, then: "-") else {
-            return false
-        }
+        guard text.count >= 20, let year = number(1...9999, digits: 4, then: "-"), let month = number(1...12, then: "-")
+        else { return nil }
         let isLeap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
         let dayCount = month == 2 ? (isLeap ? 29 : 28) : [4, 6, 9, 11].contains(month) ? 30 : 31
-        guard number(1...dayCount, then: "T") != nil, number(0...23, then: ":") != nil,
-            number(0...59, then: ":") != nil,
-            number(0...59) != nil, !rest.take(".") || rest.takeDigits()
-        else { return false }
-        if rest.take("Z") { return rest.isEmpty }
-        // .NET escapes the plus sign.
-        let hasSign = rest.take("+") || rest.take("-") || rest.take("\\u002B") || rest.take("\\u002b")
-        return hasSign && number(0...23, then: ":") != nil && number(0...59) != nil && rest.isEmpty
+        guard let day = number(1...dayCount, then: "T"), let hour = number(0...23, then: ":"),
+            let minute = number(0...59, then: ":"), let second = number(0...59)
+        else { return nil }
+        var fraction = 0
+        if rest.take(".") {
+            let digits = rest
+            guard rest.takeDigits() else { return nil }
+            fraction = (digits[..<rest.startIndex] + "00000".utf8).prefix(6).reduce(0) { 10 * $0 + Int($1 & 15) }
+        }
+        var offset = 0
+        if !rest.take("Z") {
+            // .NET escapes the plus sign.
+            let sign = rest.take("-") ? -1 : rest.take("+") || rest.take("\\u002B") || rest.take("\\u002b") ? 1 : 0
+            guard sign != 0, let hours = number(0...23, then: ":"), let minutes = number(0...59) else { return nil }
+            offset = sign * (60 * hours + minutes)
+        }
+        // Days from the civil date, counted in years that begin in March.
+        let (shifted, moved) = month > 2 ? (year, month - 3) : (year - 1, month + 9)
+        let days = 365 * shifted + shifted / 4 - shifted / 100 + shifted / 400 + (153 * moved + 2) / 5 + day - 719_469
+        return rest.isEmpty
+            ? Int64((((days * 24 + hour) * 60 + minute - offset) * 60 + second) * 1_000_000 + fraction) : nil
+    }
+
+    /// The text of a JSON string, without its escapes (RFC 8259 §7).
+    package static func unescaped(_ text: ArraySlice<UInt8>) -> String {
+        var (rest, bytes, units): (ArraySlice<UInt8>, [UInt8], [UInt16]) = (text, [], [])
+        while true {
+            if rest.take("\\u") {
+                units.append(UInt16(String(decoding: rest.prefix(4), as: UTF8.self), radix: 16) ?? 0xFFFD)
+                rest = rest.dropFirst(4)
+                continue
+            }
+            if !units.isEmpty { bytes += String(decoding: units, as: UTF16.self).utf8 }
+            units = []
+            guard var byte = rest.popFirst() else { return String(decoding: bytes, as: UTF8.self) }
+            if byte == UInt8(ascii: "\\"), let escaped = rest.popFirst() {
+                byte = zip("bfnrt".utf8, [8, 12, 10, 13, 9]).first { $0.0 == escaped }?.1 ?? escaped
+            }
+            bytes.append(byte)
+        }
     }
 }
 

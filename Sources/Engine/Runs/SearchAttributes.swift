@@ -56,7 +56,7 @@ extension Temporal.Payload {
     /// A value that stands for none: null, or an empty list.
     var isNull: Bool { data.isEmpty || data.elementsEqual("null".utf8) || data.elementsEqual("[]".utf8) }
 
-    private var statedType: Temporal.IndexedValueType? {
+    package var statedType: Temporal.IndexedValueType? {
         metadata["type"].flatMap { Temporal.IndexedValueType(name: String(decoding: $0, as: UTF8.self)) }
     }
 

@@ -6,13 +6,14 @@ extension ExecutionMachine {
         _ start: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = start.request
+        if scope.record.isDeprecated, start.parent == nil { throw .namespaceDeprecated(scope.name) }
         // Those of a child were checked with its parent's command.
         if rules.checksSearchAttributes, start.parent == nil,
             let reason = request.searchAttributes?.problem(searchAttributes)
         {
             throw .invalid(reason)
         }
-        let last = run(workflowID: request.workflowID)
+        let last = lookUp(workflowID: request.workflowID)
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
             if let updateID = start.update?.request?.meta?.updateID, last.knowsUpdate(updateID, rules) {
@@ -49,31 +50,23 @@ extension ExecutionMachine {
         if let other = formerRuns?.runningRun(workflowID: request.workflowID) {
             throw .alreadyStarted(workflowID: request.workflowID, runID: "\(other)", startRequestID: "")
         }
-        guard runs[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
-        // A child has waited for its place.
+        guard cache[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
+        // A child is never refused: its parent could not end without it.
         if start.parent == nil { try requireCapacity(change) }
         return try begin(start, &change)
     }
 
-    /// Whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
+    /// Below level 7: whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
     public func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
         newestForgotten > 0 && (policy == .rejectDuplicate || policy == .allowDuplicateFailedOnly)
             && run(workflowID: workflowID) == nil
     }
 
-    /// Likewise, or whether the start may repeat that of a run which has left memory early.
-    public func needsFormerRun(_ start: ExecutionCommand.Start) -> Bool {
-        let mayRepeat = earlyEvictionMilliseconds > 0 && start.parent == nil
-        return needsFormerRun(
-            start.request.workflowID, mayRepeat ? .rejectDuplicate : start.request.workflowIDReusePolicy)
-    }
-
     private func applyReusePolicy(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
         let request = start.request
-        guard needsFormerRun(start) else { return nil }
+        guard needsFormerRun(request.workflowID, request.workflowIDReusePolicy) else { return nil }
         guard let former = start.former, former.knownIndex >= newestForgotten else { throw .outdated }
         guard former.status != .unspecified else { return nil }
-        if rules.recoversWhenFull, former.isJoined { return .started(former.run, runID: former.runID, isNew: false) }
         if !request.requestID.isEmpty, rules.isSame(former.requestID, request.requestID) {
             return .started(former.run, runID: former.runID, isNew: true)
         }
@@ -106,11 +99,6 @@ extension ExecutionMachine {
         guard start.signal != nil || start.request.workflowIDConflictPolicy == .useExisting else {
             throw run.alreadyStarted
         }
-        if rules.recoversWhenFull, start.signal != nil || start.update != nil || start.request.onConflictOptions != nil
-        {
-            let size = (start.signal?.input.count ?? 0) + (start.update?.request?.input.count ?? 0)
-            try requireSpace(for: size, in: run, &change)
-        }
         if let signal = start.signal {
             try update(run, &change) { run, change throws(ExecutionRejection) in
                 run.endBackoff(change)
@@ -131,7 +119,7 @@ extension ExecutionMachine {
         _ asked: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         var start = asked
-        start.request.searchAttributes?.addTypes(change.attributeTypes)
+        start.request.searchAttributes?.addTypes(scope.record.searchAttributes)
         var delay = start.request.workflowStartDelay.milliseconds
         if let schedule = CronSchedule(start.request.cronSchedule) {
             delay = (schedule.next(after: change.now) ?? change.now) - change.now
@@ -180,12 +168,6 @@ extension Execution {
     /// Of the tree of children in which it is.
     public var root: Temporal.WorkflowExecution { state.root ?? execution }
 
-    /// Whether the start has reached this run before without having begun it.
-    public func wasJoined(by start: ExecutionCommand.Start, _ rules: Rules) -> Bool {
-        if let updateID = start.update?.request?.meta?.updateID, knowsUpdate(updateID, rules) { return true }
-        return start.signal.map { knowsSignal($0.requestID, rules) } ?? hasAttached(start.request.requestID)
-    }
-
     fileprivate var alreadyStarted: ExecutionRejection {
         .alreadyStarted(
             workflowID: request.workflowID, runID: state.runID, startRequestID: request.requestID,
@@ -200,7 +182,7 @@ extension Execution {
         let delay = state.firstTaskMilliseconds - state.startedMilliseconds
         let parent = state.parent
         return Temporal.WorkflowExecutionStartedEventAttributes(
-            workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : Self.namespace,
+            workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespace,
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
             workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),

@@ -178,7 +178,7 @@ extension Execution {
         next.cronSchedule = asked.cronSchedule
         next.memo = asked.memo
         next.searchAttributes = asked.searchAttributes
-        next.searchAttributes?.addTypes(change.attributeTypes)
+        next.searchAttributes?.addTypes(attributeTypes)
         var delay = asked.backoffStartInterval.milliseconds
         if delay == 0 { delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds)) }
         let successor = successor(next, attempt: 1, after: delay, .workflow, change)

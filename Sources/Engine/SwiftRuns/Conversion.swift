@@ -33,7 +33,7 @@ extension ExecutionMachine {
             if !run.isRunning { countAsClosed(run) }
             didChange(run, &change)
         }
-        evictEndedRuns(&change)
+        forgetEndedRuns(&change)
         return change.effects
     }
 }
@@ -112,6 +112,6 @@ extension Execution {
         state.closedMilliseconds = function.endedMilliseconds
         state.closedIndex = function.endedIndex
         state.eventCount = history.count
-        state.historyByteCount = Int64(history.bytes.count)
+        state.historyByteCount = Int64(history.byteCount)
     }
 }

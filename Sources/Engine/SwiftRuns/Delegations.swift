@@ -14,9 +14,9 @@ extension ExecutionMachine {
             timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
         if try function.known(record) != nil { return .alreadyRecorded }
         if delegation.taskQueue.isEmpty { throw .invalid("the task queue of \"\(delegation.key)\" is empty") }
-        try check(record, of: run, function, &change)
+        try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         try change.limits.require(payload: delegation.input)
-        if record.kind == .child, !rules.recoversWhenFull {
+        if record.kind == .child, !rules.readsStore {
             try change.limits.require(.runningCount, runningCount + 1, max: change.limits.runningCountMax)
         }
         let command = Temporal.Command(delegation, named: record.eventID)

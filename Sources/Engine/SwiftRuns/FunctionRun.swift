@@ -9,7 +9,7 @@ extension Execution {
     /// Names what clients of the public contract start functions by.
     public static let functionQueue = "raftoral/functions"
 
-    /// As `function`, with the records, which an ended run does not keep.
+    /// As `function`, with the records, which an ended run does not keep. Precondition: the history of such a run is whole.
     public var wholeFunction: WorkflowRun? {
         guard let function, !isRunning else { return function }
         let copy = Execution(id: function.id, state: state)
@@ -215,6 +215,7 @@ extension FunctionState {
         var next = self
         next.epoch = 1
         next.stalled = ""
+        next.parkedEventCount = 0
         return next
     }
 }

@@ -8,9 +8,9 @@ extension Execution {
         _ request: Temporal.Request, _ updateID: String, _ change: inout Change
     ) throws(ExecutionRejection) {
         let encoded = request.encoded()
-        guard history.bytes.count + encoded.count <= change.limits.historyByteCountPerRunMax else {
+        guard history.byteCount + encoded.count <= change.limits.historyByteCountPerRunMax else {
             state.updates.removeLast()
-            throw .invalid("the workflow's history has \(history.bytes.count) bytes, and no space for the update")
+            throw .invalid("the workflow's history has \(history.byteCount) bytes, and no space for the update")
         }
         let place = state.updates.count - 1
         state.updates[place].request = nil

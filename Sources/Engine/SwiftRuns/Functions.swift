@@ -77,18 +77,23 @@ extension ExecutionMachine {
     private func begin(
         _ start: Command.Start, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
-        if !start.requestID.isEmpty, let known = functionsByRequest[UTF8Key(start.requestID)].flatMap({ runs[$0] }) {
+        if !start.requestID.isEmpty, let known = lookUp(.request(scope.number, UTF8Key(start.requestID))) {
             return .started(known.id, workflowID: known.request.workflowID)
         }
         let limits = change.limits
         try limits.check(start)
-        if let last = run(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
+        if scope.record.isDeprecated {
+            throw .invalid("the namespace '\(scope.name)' is deprecated, and starts no workflow")
+        }
+        if let last = lookUp(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
         if let other = formerRuns?.runningRun(workflowID: start.workflowID) { throw .alreadyExists(other) }
         try limits.require(.runningCount, runningCount + 1, max: limits.runningCountMax)
         // Runs in flight keep the last eighth to come to their ends in.
-        try limits.require(
-            .stateByteCount, byteCountForStarts(change) + WorkflowRun.byteCount(of: start),
-            max: limits.stateByteCountMax / 8 * 7)
+        if !rules.readsStore {
+            try limits.require(
+                .stateByteCount, usedByteCount + WorkflowRun.byteCount(of: start), max: limits.stateByteCountMax / 8 * 7
+            )
+        }
         let command = ExecutionCommand.Start(
             runID: change.makeRunID(start.workflowID),
             request: Temporal.StartWorkflowExecutionRequest(
@@ -109,7 +114,7 @@ extension ExecutionMachine {
         _ record: HistoryEvent, in run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> HistoryEvent? {
         if let known = try function.known(record) { return known }
-        try check(record, of: run, function, &change)
+        try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         update(run, &change) { run, change in
             run.add(record, change)
             return .done
@@ -117,15 +122,8 @@ extension ExecutionMachine {
         return nil
     }
 
-    /// On a full cluster the run may use its allowance.
-    func check(
-        _ record: HistoryEvent, of run: Execution, _ function: WorkflowRun, _ change: inout Change
-    ) throws(CommandRejection) {
-        let used = usedByteCount(change)
-        let isFull = used + record.byteCount > change.limits.stateByteCountMax
-        let isAllowed = isFull && overdraw(record.byteCount, run, &change)
-        try change.limits.check(record, of: function, stateByteCount: isAllowed ? 0 : used)
-    }
+    /// From level 7 on no record counts for the limit of the state.
+    func stateByteCount(beside record: HistoryEvent) -> Int { rules.readsStore ? -record.byteCount : usedByteCount }
 
     /// The run, when `epoch` is its current one and it is not over.
     private func owned(
@@ -137,21 +135,28 @@ extension ExecutionMachine {
     }
 
     private func running(_ id: RunID) throws(CommandRejection) -> (run: Execution, function: WorkflowRun) {
-        guard id.group == group, let run = runs[id.index], let function = run.function else { throw .unknownRun(id) }
+        guard id.group == group, let run = lookUp(.index(id.index)), let function = run.function else {
+            throw .unknownRun(id)
+        }
         guard run.isRunning else { throw .runEnded(id, function.status) }
         return (run, function)
     }
 
     // MARK: - Finding
 
-    /// The nodes that own runs of functions which are not over, in order.
+    /// The nodes that runs of functions need, in order.
     public var functionOwners: [NodeID] { owners.nodes }
 
-    public func function(_ id: RunID) -> WorkflowRun? { id.group == group ? runs[id.index]?.function : nil }
+    /// Nil also when the run is only in the store.
+    public func function(_ id: RunID) -> WorkflowRun? { id.group == group ? run(id.index)?.function : nil }
 
+    /// The runs that need this node, in the incarnations that are asked for.
     public func functions(
-        ownedBy node: NodeID, except incarnation: Incarnation? = nil, limit: Int = .max
-    ) -> [WorkflowRun] {
-        owners.runs(of: node, except: incarnation, limit: limit).compactMap { runs[$0]?.function }
+        ownedBy node: NodeID, limit: Int = .max, where isAsked: (Incarnation) -> Bool = { _ in true }
+    ) -> [RunID] {
+        owners.runs(of: node, limit: limit, where: isAsked).map { RunID(group: group, index: $0) }
     }
+
+    /// The run has gone with its namespace.
+    package func dropOwner(of id: RunID, _ node: NodeID) { owners.remove(id.index, of: node) }
 }

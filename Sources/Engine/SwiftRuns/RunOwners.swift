@@ -1,18 +1,31 @@
 import RaftoralBase
-import RaftoralModel
+import RaftoralTemporalMessages
 
 /// The incarnation of a node that owns a run.
-struct RunOwner: Equatable, Sendable {
-    var node: NodeID
-    var incarnation: Incarnation
+package struct RunOwner: Equatable, Sendable {
+    package var node: NodeID
+    package var incarnation: Incarnation
+
+    package init(node: NodeID, incarnation: Incarnation) { (self.node, self.incarnation) = (node, incarnation) }
 }
 
-extension WorkflowRun {
-    /// Nil once it is over.
-    var currentOwner: RunOwner? { status.isEnded ? nil : RunOwner(node: owner, incarnation: ownerIncarnation) }
+extension Execution {
+    /// Nil unless a function has to be executed: not before its time, not while it is parked, and not after its end.
+    package var activeOwner: RunOwner? {
+        guard let function = state.function, isRunning, state.firstTaskMilliseconds == 0,
+            function.parkedEventCount != history.count
+        else { return nil }
+        return RunOwner(node: function.owner, incarnation: function.ownerIncarnation)
+    }
+
+    /// An event that has come since the owner saw the function wait makes this void.
+    func park(at eventCount: Int64) -> ExecutionResult {
+        if eventCount == history.count { state.function?.parkedEventCount = eventCount }
+        return .done
+    }
 }
 
-/// The runs that are not over, by their owners. A run is named by the log entry that began it.
+/// The runs that need their owners, also those that are not in memory. A run is named by the log entry that began it.
 struct RunOwners {
     private struct Runs {
         let incarnation: Incarnation
@@ -43,14 +56,18 @@ struct RunOwners {
         if byNode[owner.node]?.isEmpty == true { byNode[owner.node] = nil }
     }
 
+    mutating func remove(_ run: LogIndex, of node: NodeID) {
+        for owned in byNode[node] ?? [] { remove(run, of: RunOwner(node: node, incarnation: owned.incarnation)) }
+    }
+
     private func place(_ owner: RunOwner) -> Int? {
         byNode[owner.node]?.firstIndex { $0.incarnation == owner.incarnation }
     }
 
-    /// Runs of the node, oldest first within each of its incarnations, except those of `incarnation`.
-    func runs(of node: NodeID, except incarnation: Incarnation? = nil, limit: Int = .max) -> [LogIndex] {
+    /// Runs of the node, oldest first within each of its incarnations.
+    func runs(of node: NodeID, limit: Int, where isAsked: (Incarnation) -> Bool) -> [LogIndex] {
         var found: [LogIndex] = []
-        for owned in byNode[node] ?? [] where owned.incarnation != incarnation {
+        for owned in byNode[node] ?? [] where isAsked(owned.incarnation) {
             owned.runs.ascending { index in
                 guard found.count < limit else { return false }
                 found.append(index)

@@ -213,10 +213,15 @@ public enum UpdateStage: Equatable, Sendable {
 }
 
 extension Execution {
+    /// The event that `stage` reads; 0: none.
+    public func outcomeEventID(ofUpdate updateID: String, _ rules: Rules) -> Int64 {
+        place(ofUpdate: updateID, rules).map { state.updates[$0].completedEventID } ?? 0
+    }
+
     public func stage(ofUpdate updateID: String, _ rules: Rules) -> UpdateStage {
         guard let update = place(ofUpdate: updateID, rules).map({ state.updates[$0] }) else { return .unknown }
         if update.completedEventID > 0 {
-            guard
+            guard history.has(update.completedEventID),
                 case .workflowExecutionUpdateCompletedEventAttributes(let end)? =
                     history.event(update.completedEventID)?.attributes
             else { return .unknown }

@@ -144,7 +144,7 @@ extension Execution {
             case .continueAsNewWorkflowExecutionCommandAttributes(let next): next.searchAttributes
             default: nil
             }
-        return attributes?.problem(change.attributeTypes, present: request.searchAttributes).map {
+        return attributes?.problem(attributeTypes, present: request.searchAttributes).map {
             CommandProblem(cause: .badSearchAttributes, reason: $0)
         }
     }

@@ -45,7 +45,7 @@ extension Execution {
                         workflowTaskCompletedEventID: completedID, header: marker.header, failure: marker.failure)),
                 change, userMetadata: metadata)
         case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
-            upsert.searchAttributes?.addTypes(change.attributeTypes)
+            upsert.searchAttributes?.addTypes(attributeTypes)
             append(
                 .upsertWorkflowSearchAttributesEventAttributes(
                     Temporal.UpsertWorkflowSearchAttributesEventAttributes(

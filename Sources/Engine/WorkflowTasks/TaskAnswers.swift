@@ -106,7 +106,7 @@ extension Execution {
                 .attributes
         else { return nil }
         return Temporal.PollActivityTaskQueueResponse(
-            taskToken: token.encoded(), workflowNamespace: "default", workflowType: request.workflowType,
+            taskToken: token.encoded(), workflowNamespace: namespace, workflowType: request.workflowType,
             workflowExecution: execution, activityType: scheduled.activityType, activityID: scheduled.activityID,
             header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
             scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),

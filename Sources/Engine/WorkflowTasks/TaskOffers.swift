@@ -9,7 +9,7 @@ extension ExecutionMachine {
             guard !offers.isEmpty else { return }
             switch effect {
             case .workflowTaskQueued(let index):
-                guard let run = runs[index], let task = run.state.workflowTask, task.startedIndex == 0,
+                guard let run = cache[index], let task = run.state.workflowTask, task.startedIndex == 0,
                     let place = offers.firstIndex(where: { run.isWorkflowTask(for: $0, rules) })
                 else { continue }
                 let offer = offers.remove(at: place)
@@ -21,7 +21,7 @@ extension ExecutionMachine {
                 }
                 if result != nil { change.effects.removeAll { $0 == effect } }
             case .activityQueued(let index, let scheduledEventID):
-                guard let run = runs[index],
+                guard let run = cache[index],
                     let activity = run.activities.element(ofEvent: scheduledEventID),
                     let place = offers.firstIndex(where: {
                         $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")

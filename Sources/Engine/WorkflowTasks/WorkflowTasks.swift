@@ -133,9 +133,9 @@ extension Execution {
         task.tokenCheck = makeTokenCheck(change)
         task.identity = identity
         task.requestID = requestID
-        task.historyByteCount = Int64(history.bytes.count)
+        task.historyByteCount = Int64(history.byteCount)
         task.suggestsContinueAsNew =
-            history.count >= Self.suggestedEventCountMax || history.bytes.count >= Self.suggestedByteCountMax
+            history.count >= Self.suggestedEventCountMax || history.byteCount >= Self.suggestedByteCountMax
         state.workflowTask = task
         return token(of: task)
     }

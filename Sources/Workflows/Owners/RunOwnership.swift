@@ -3,6 +3,7 @@ import RaftoralCluster
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRuntime
+import RaftoralTemporalMessages
 
 /// Decides which node executes each Swift run, and executes those of this node.
 ///
@@ -43,6 +44,13 @@ final class RunOwnership {
         }
         runtime.onMessage = logger("a run does not advance")
         runtime.onMisuse = logger("a call of a workflow did nothing")
+        runtime.onPark = { id in
+            guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.activeOwner != nil else {
+                return
+            }
+            // Without it, the run is only executed once more after a restart.
+            group.propose(.park(.init(run: id.index, eventCount: run.history.count))) { _ in }
+        }
         runtime.onFull = {
             node.log(
                 .warning, "runs wait for a place to execute",
@@ -59,6 +67,11 @@ final class RunOwnership {
             switch effect {
             case .ended(let run): logFailure(of: run)
             case .ownerChanged: node.reconcileSoon()
+            case .completed(let id, _), .cancelRequested(let id):
+                // A parked run may belong to an earlier incarnation.
+                if let run = machine.run(id), run.owner == node.id, run.ownerIncarnation != node.incarnation {
+                    node.reconcileSoon()
+                }
             default: continue
             }
         }
@@ -89,9 +102,33 @@ final class RunOwnership {
     /// The new epoch makes the engine refuse whatever an earlier incarnation still has in flight.
     private func claimOwnRuns() {
         guard claimsInFlight.count < limits.claimBatchCountMax else { return }
-        let unclaimed = machine.engine.functions(
-            ownedBy: node.id, except: node.incarnation, limit: limits.claimBatchCountMax)
-        for run in unclaimed where !claimsInFlight.contains(run.id) { changeOwner(of: run, to: node.id) }
+        let unclaimed = machine.engine.functions(ownedBy: node.id, limit: limits.claimBatchCountMax) {
+            $0 != node.incarnation
+        }
+        withRuns(unclaimed, of: node.id) { [self] run in
+            if run.ownerIncarnation != node.incarnation { changeOwner(of: run, to: node.id) }
+        }
+    }
+
+    /// Gives `body` those of the runs that the owner still has, at once or when they have been fetched.
+    private func withRuns(_ ids: [RunID], of owner: NodeID, _ body: @escaping (WorkflowRun) -> Void) {
+        func visit(_ ids: [RunID]) {
+            for id in ids where !claimsInFlight.contains(id) && !machine.needsFetch(id) {
+                guard let run = machine.run(id) else {
+                    machine.engine.dropOwner(of: id, owner)
+                    continue
+                }
+                if run.owner == owner, run.status == .running { body(run) }
+            }
+        }
+        visit(ids)
+        let missing = ids.filter { machine.needsFetch($0) && !claimsInFlight.contains($0) }
+        guard !missing.isEmpty else { return }
+        claimsInFlight.formUnion(missing)
+        machine.fetch(missing) { [self] in
+            claimsInFlight.subtract(missing)
+            if node.phase == .running { visit(missing) }
+        }
     }
 
     /// A run advances when its owner applies what it has recorded, so the owner has to answer, and its disk has to take the log.
@@ -104,9 +141,12 @@ final class RunOwnership {
         for owner in machine.engine.functionOwners where !able.contains(owner) {
             guard claimsInFlight.count < limits.claimBatchCountMax else { return }
             let failure = group.failureTime(of: owner)
-            for run in machine.runs(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count)
-            where !claimsInFlight.contains(run.id) && mayLose(run, after: failure) {
-                changeOwner(of: run, to: able[Int(run.id.index.rawValue % UInt64(able.count))])
+            withRuns(
+                machine.engine.functions(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count), of: owner
+            ) { [self] run in
+                if mayLose(run, after: failure) {
+                    changeOwner(of: run, to: able[Int(run.id.index.rawValue % UInt64(able.count))])
+                }
             }
         }
     }

@@ -31,6 +31,10 @@ extension WorkflowService {
         }
     }
 
+    func delete(_ call: any ServiceCall, _ request: DeleteWorkflowRequest) {
+        send(to: request.workflowID, request.runID, call, DeleteWorkflowResponse()) { .delete(.init(execution: $0)) }
+    }
+
     func terminate(_ call: any ServiceCall, _ request: TerminateWorkflowRequest) {
         find(request.workflowID, request.runID, call) { run in
             func respond(_ run: Execution) {
@@ -46,10 +50,10 @@ extension WorkflowService {
             }
             let command = Temporal.TerminateWorkflowExecutionRequest(
                 workflowExecution: run.execution, reason: reason, identity: "raftoral")
-            workflows.dispatcher.propose(.terminate(.init(request: command))) { result in
+            workflows.dispatcher.propose(.terminate(.init(request: command)), in: namespace) { result in
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
-                runs.find(.index(run.id.index), for: call) { ended in
+                runs.find(.index(run.id.index), in: namespace, for: call) { ended in
                     let goesOn = ended.isRunning || request.runID == nil && ended.nextRunID != nil
                     if !goesOn { respond(ended) } else if !call.isCancelled { terminate(call, request) }
                 }
@@ -87,7 +91,7 @@ extension WorkflowService {
                         updateID: request.requestID.isEmpty ? node.makeRequestID() : request.requestID,
                         identity: "raftoral"),
                     input: input.encoded()))
-            TemporalService(workflows: workflows).awaitOutcome(call, of: update) { outcome in
+            TemporalService(workflows: workflows, namespace: namespace).awaitOutcome(call, of: update) { outcome in
                 UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure)
             }
         }
@@ -110,6 +114,8 @@ extension WorkflowService {
         to workflowID: String, _ runID: RunID?, _ call: any ServiceCall, _ answer: any WireMessage,
         _ command: @escaping (Temporal.WorkflowExecution) -> ExecutionCommand
     ) {
-        find(workflowID, runID, call) { workflows.execute(command($0.execution), for: call) { _ in answer } }
+        find(workflowID, runID, call) {
+            workflows.execute(command($0.execution), in: namespace, for: call) { _ in answer }
+        }
     }
 }

@@ -3,31 +3,38 @@ import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralRouter
 
 /// `raftoral.WorkflowService`. It starts Swift workflows, and finds the runs of both kinds.
 struct WorkflowService {
     let workflows: Workflows
-
-    /// Runs on a page of `ListWorkflows`, unless the caller asks for another number.
-    private static let pageSizeDefault: UInt32 = 100
-    /// Runs on a page of `ListWorkflows`.
-    private static let pageSizeMax: UInt32 = 1000
+    /// That the call names.
+    var namespace = defaultNamespace
 
     var node: NodeContext { workflows.node }
     var runs: Runs { workflows.runs }
 
     func register(on router: Router) {
-        router.serve(start)
-        router.serve(result)
-        router.serve(describe)
-        router.serve(list)
-        router.serve(terminate)
-        router.serve(signal)
-        router.serve(cancel)
-        router.serve(progress)
-        router.serve(query)
-        router.serve(update)
+        serve(Self.start, on: router)
+        serve(Self.result, on: router)
+        serve(Self.describe, on: router)
+        serve(Self.delete, on: router)
+        serve(Self.terminate, on: router)
+        serve(Self.signal, on: router)
+        serve(Self.cancel, on: router)
+        serve(Self.progress, on: router)
+        serve(Self.query, on: router)
+        serve(Self.update, on: router)
+    }
+
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    private func serve<Request: MethodRequest>(
+        _ handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
+    ) {
+        router.serve { [workflows] call, request in
+            handler(Self(workflows: workflows, namespace: request.namespaceName))(call, request)
+        }
     }
 
     /// Gives `body` the run, or the newest run of the workflow. The call fails when there is none.
@@ -39,7 +46,9 @@ struct WorkflowService {
             return call.fail(.invalidArgument, "workflow_id and run_id are both empty")
         }
         workflows.read(stale: stale, for: call) { _ in
-            runs.lookUp(runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: ""), for: call) { run in
+            runs.lookUp(
+                runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: ""), in: namespace, for: call
+            ) { run in
                 if let run, runID ?? run.id == run.id, workflowID.isEmpty || run.request.workflowID == workflowID {
                     return body(run)
                 }
@@ -67,7 +76,7 @@ struct WorkflowService {
             type: request.type,
             version: version, input: request.input ?? Payload(data: []), owner: node.id,
             ownerIncarnation: node.incarnation,
-            requestID: request.requestID, trace: call.trace)
+            requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace)
         workflows.execute(.start(start), for: call) { result in
             guard case .started(let run, let workflowID) = result else { return nil }
             return StartWorkflowResponse(workflowID: workflowID, runID: run).encoded()
@@ -90,7 +99,9 @@ struct WorkflowService {
         // As in Temporal's SDKs, the result of a worker's run is that of the last run that continues or retries it.
         if run.function == nil, let next = run.nextRunID, !call.isCancelled {
             _ = node.clock.schedule(after: 0) {
-                runs.find(.workflow(id: run.request.workflowID, runID: next), for: call) { awaitResult(of: $0, call) }
+                runs.find(.workflow(id: run.request.workflowID, runID: next), in: namespace, for: call) {
+                    awaitResult(of: $0, call)
+                }
             }
             return
         }
@@ -117,80 +128,42 @@ struct WorkflowService {
         }
     }
 
-    // MARK: - Describe and list
+    // MARK: - Describe
 
     func describe(_ call: any ServiceCall, _ request: DescribeWorkflowRequest) {
         find(request.workflowID, request.runID, stale: request.stale, call) { run in
-            let whole = run.wholeFunction ?? run.outline
-            call.respond(
-                DescribeWorkflowResponse(
-                    summary: WorkflowSummary(run), input: whole?.input, result: whole?.result,
-                    failure: whole?.failure ?? "",
-                    checkpoints: run.function == nil
-                        ? run.pendingWork : whole?.records.map(CheckpointSummary.init) ?? [],
-                    trace: whole?.trace, cancelLogIndex: whole?.cancelIndex ?? 0,
-                    cancelReason: whole?.cancelReason ?? ""))
-        }
-    }
-
-    func list(_ call: any ServiceCall, _ request: ListWorkflowsRequest) {
-        guard request.pageSize <= Self.pageSizeMax else {
-            return call.fail(.invalidArgument, "page_size is above \(Self.pageSizeMax)")
-        }
-        let after = RunID(request.pageToken)
-        guard request.pageToken.isEmpty || after?.group == workflows.group.id else {
-            return call.fail(.invalidArgument, "page_token '\(request.pageToken)' is not one that ListWorkflows gave")
-        }
-        let limit = Int(request.pageSize == 0 ? Self.pageSizeDefault : request.pageSize)
-        var found: [WorkflowSummary] = []
-        var (last, visitedCount, byteCount): (RunID?, Int, Int) = (nil, 0, 0)
-        func respond(next: RunID?) {
-            call.respond(ListWorkflowsResponse(workflows: found, nextPageToken: next?.description ?? ""))
-        }
-        workflows.read(for: call) { _ in
-            runs.visit(before: after?.index, onlyInMemory: request.status == .running, for: call) { run in
-                let summary = WorkflowSummary(run)
-                let isAsked =
-                    (request.type.isEmpty || request.type == summary.type)
-                    && request.status ?? summary.status == summary.status
-                // A page has to fit into a message, and the reason of a stall may be long.
-                if isAsked {
-                    byteCount +=
-                        256 + summary.workflowID.utf8.count + summary.type.utf8.count + summary.stalled.utf8.count
-                }
-                let isFull =
-                    found.count >= limit || visitedCount >= node.limits.workflow.listScanCountMax
-                    || byteCount > node.limits.wire.messageByteCountMax
-                guard !isFull || last == nil else {
-                    respond(next: last)
-                    return false
-                }
-                if isAsked { found.append(summary) }
-                (last, visitedCount) = (run.id, visitedCount + 1)
-                return true
-            } end: {
-                respond(next: nil)
-            }
+            // An ended Swift run has its checkpoints only in its history.
+            guard run.isFunction, !run.isRunning else { return call.respond(run.ownDescription) }
+            runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
         }
     }
 }
 
 extension WorkflowSummary {
-    /// For the run of a worker, and for an evicted run in a list, the count is that of its events.
-    fileprivate init(_ run: Execution) {
+    /// - Parameter checkpointCount: for the run of a worker, its events.
+    package init(_ run: Execution, checkpointCount: Int64) {
         let (state, swift) = (run.state, run.state.function)
         self.init(
             workflowID: run.request.workflowID, runID: run.id, type: run.request.workflowType?.name ?? "",
             version: swift?.version ?? 0, status: state.status.workflowStatus, ownerNodeID: swift?.owner ?? .none,
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds,
-            checkpointCount: UInt32(
-                clamping: run.function.map { Int64($0.recordCount) } ?? max(run.history.count, state.eventCount)),
+            checkpointCount: UInt32(clamping: checkpointCount),
             stalled: swift?.stalled ?? "")
     }
 }
 
 extension Execution {
+    fileprivate var ownDescription: DescribeWorkflowResponse {
+        let whole = wholeFunction ?? outline
+        return DescribeWorkflowResponse(
+            summary: WorkflowSummary(self, checkpointCount: function.map { Int64($0.recordCount) } ?? history.count),
+            input: whole?.input, result: whole?.result, failure: whole?.failure ?? "",
+            checkpoints: function == nil ? pendingWork : whole?.records.map(CheckpointSummary.init) ?? [],
+            trace: whole?.trace,
+            cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "")
+    }
+
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.
     fileprivate var pendingWork: [CheckpointSummary] {
         let activities = activities.map {

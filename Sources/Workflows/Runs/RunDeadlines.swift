@@ -25,6 +25,18 @@ final class RunDeadlines {
         guard let next = engine.nextDeadlineMilliseconds else { return }
         let time = group.milliseconds
         guard next <= time else { return }
+        guard let uncached = engine.firstUncachedDeadline, uncached.milliseconds <= time else {
+            return advanceCachedRuns(at: time)
+        }
+        inFlightCount += 1
+        runs.loader.fetchRuns(dueAt: time) { [self] in
+            inFlightCount -= 1
+            if group.isLeader { advanceCachedRuns(at: time) }
+        }
+    }
+
+    private func advanceCachedRuns(at time: Int64) {
+        let engine = machine.engine
         let countMax = group.node.limits.node.timerBatchCountMax
         for run in engine.dueRuns(at: time, limit: countMax) {
             // Each child begins with an entry of its own.
@@ -40,7 +52,11 @@ final class RunDeadlines {
     private func advance(_ run: LogIndex, afterLookingUp workflowID: String?) {
         inFlightCount += 1
         let advance = { [self] (former: FormerRun?) in
-            dispatcher.propose(.advance(.init(run: run, former: former))) { [self] _ in inFlightCount -= 1 }
+            dispatcher.propose(.advance(.init(run: run, former: former))) { [self] result in
+                inFlightCount -= 1
+                // The rest need not wait for the next tick.
+                if case .success(.done) = result { advanceDueRuns() }
+            }
         }
         guard let workflowID else { return advance(nil) }
         runs.formerRun(workflowID) { [clock = group.node.clock] result in

@@ -55,7 +55,8 @@ final class RunWaiters {
             case .updateRejected(let run, let updateID, let failure):
                 recheck(run, Rejection(updateID: updateID, failure: failure))
             case .updateAborted(let run, let updateID): recheck(run, Rejection(updateID: updateID, failure: nil))
-            case .changed(let run) where followerCount > 0, .closed(let run), .forgotten(let run): recheck(run)
+            case .changed(let run) where followerCount > 0, .closed(let run): recheck(run)
+            case .namespaceDeleted: recheckAll()
             default: continue
             }
         }
@@ -66,17 +67,19 @@ final class RunWaiters {
 
     /// The node shuts down: the callers ask another one.
     func failAll() {
-        for run in byRun.keys.ordered() {
-            for waiter in waiters(of: run) {
-                remove(waiter, for: run)
-                waiter.call.fail(CommandError.shuttingDown)
-            }
+        for run in byRun.keys.ordered() { fail(run, CommandError.shuttingDown.status.message) }
+    }
+
+    func fail(_ run: LogIndex, _ reason: String) {
+        for waiter in waiters(of: run) {
+            remove(waiter, for: run)
+            waiter.call.fail(.unavailable, reason)
         }
     }
 
     private func waiters(of run: LogIndex) -> [Waiter] { byRun[run]?.values.ordered { $0.key < $1.key } ?? [] }
 
-    private func recheck(_ run: LogIndex, _ rejection: Rejection? = nil) {
+    func recheck(_ run: LogIndex, _ rejection: Rejection? = nil) {
         for waiter in waiters(of: run) where waiter.answer(rejection) { remove(waiter, for: run) }
     }
 }

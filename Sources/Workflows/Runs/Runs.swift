@@ -6,7 +6,7 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralTransport
 
-/// Finds runs, lists them and waits for them, for both APIs. A run is in memory, or it has ended and only the state store has it.
+/// Finds runs, reads their events and waits for them, for both APIs. A run is in memory, or only the state store has it.
 package final class Runs {
     /// How a call names a run.
     enum Name: Sendable {
@@ -15,51 +15,62 @@ package final class Runs {
         case workflow(id: String, runID: String)
     }
 
-    /// Runs that a list visits before other work has its turn on the loop.
-    private static let visitCountPerTurnMax = 5_000
-    /// Runs that a list takes from memory or from the store at a time.
-    private static let pageRunCount = 500
-
     private let group: any Group
     private let machine: EngineMachine
+    let loader: RunLoader
     let waiters = RunWaiters()
-    /// The store has every evicted run once it has this entry.
-    var evictedAt: LogIndex = 0
-    /// Of the histories that this node has read from its store for resets in progress.
+    /// Of the histories that this node has read for resets in progress.
     var resetByteCount = 0
     private var storeReadCount = 0
 
     init(_ group: any Group, _ machine: EngineMachine) {
         self.group = group
         self.machine = machine
+        loader = RunLoader(group, machine)
     }
 
     private var engine: ExecutionMachine { machine.engine }
-    private var hasEvictedRuns: Bool { engine.newestForgotten > 0 || engine.hasOlderRunsInStore }
 
     // MARK: - Finding
 
     /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read.
-    func lookUp(_ name: Name, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void) {
-        let inMemory =
-            switch name {
-            case .index(let index): engine.run(index)
-            case .workflow(let id, let runID): engine.run(workflowID: id, runID: runID)
-            }
-        if let inMemory { return body(inMemory) }
-        whenConverted(call) { [self] in
-            readEvicted(name) { result in
-                switch result {
-                case .success(let run): body(run)
-                case .failure(let error): call.fail(Self.status("the workflow cannot be read", error))
-                }
+    func lookUp(_ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void) {
+        lookUp(name, in: namespace, while: { !call.isCancelled }) { result in
+            switch result {
+            case .success(let run): body(run)
+            case .failure(let status): call.fail(status)
             }
         }
     }
 
+    private func lookUp(
+        _ name: Name, in namespace: String, while isWanted: @escaping () -> Bool,
+        completion: @escaping (Result<Execution?, GRPCStatus>) -> Void
+    ) {
+        guard let number = engine.namespaces[namespace]?.number else { return completion(.success(nil)) }
+        let (key, workflowID): (RunName, String) =
+            switch name {
+            case .index(let index): (.index(index), "")
+            case .workflow(let id, let runID): (RunName(workflowID: id, runID: runID, in: number), id)
+            }
+        if let run = engine.cache[key] {
+            let isFound =
+                engine.exists(run, at: engine.newestMilliseconds) && engine.isRun(run, of: workflowID, in: number)
+            return completion(.success(isFound ? run : nil))
+        }
+        guard !engine.cache.isAbsent(key) else { return completion(.success(nil)) }
+        if let status = obstacleToReading { return completion(.failure(status)) }
+        loader.fetch([key]) { [self] failure in
+            if let failure {
+                return completion(.failure(GRPCStatus(.unavailable, "the workflow cannot be read: \(failure)")))
+            }
+            if isWanted() { lookUp(name, in: namespace, while: isWanted, completion: completion) }
+        }
+    }
+
     /// As `lookUp`, but the call fails when there is no such run.
-    func find(_ name: Name, for call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
-        lookUp(name, for: call) { run in
+    func find(_ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
+        lookUp(name, in: namespace, for: call) { run in
             if let run { return body(run) }
             let id = if case .workflow(let id, _) = name { id } else { "" }
             call.fail(.notFound, "workflow not found for ID: \(id)")
@@ -67,156 +78,104 @@ package final class Runs {
     }
 
     func find(
-        _ execution: Temporal.WorkflowExecution?, for call: any ServiceCall, _ body: @escaping (Execution) -> Void
+        _ execution: Temporal.WorkflowExecution?, in namespace: String, for call: any ServiceCall,
+        _ body: @escaping (Execution) -> Void
     ) {
-        find(.workflow(id: execution?.workflowID ?? "", runID: execution?.runID ?? ""), for: call, body)
+        find(.workflow(id: execution?.workflowID ?? "", runID: execution?.runID ?? ""), in: namespace, for: call, body)
     }
 
-    /// The last run of a workflow id that has none in memory.
-    func formerRun(
-        _ id: String, for start: ExecutionCommand.Start? = nil,
-        completion: @escaping (Result<FormerRun, any Error>) -> Void
-    ) {
-        let (known, rules) = (group.appliedIndex, engine.rules)
-        readEvicted(.workflow(id: id, runID: "")) { result in
+    /// Below protocol level 7: the last run of a workflow id, for an entry that cannot find it.
+    func formerRun(_ id: String, completion: @escaping (Result<FormerRun, GRPCStatus>) -> Void) {
+        lookUp(.workflow(id: id, runID: ""), in: "", while: { true }) { [group] result in
             completion(
                 result.map { run in
+                    // One that has begun meanwhile is found by the entry itself, or makes it outdated.
                     FormerRun(
-                        knownIndex: known, run: run?.id.index ?? 0, status: run?.state.status ?? .unspecified,
-                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id,
-                        isJoined: start.flatMap { run?.wasJoined(by: $0, rules) } ?? false)
+                        knownIndex: group.appliedIndex, run: run?.id.index ?? 0,
+                        status: run?.state.status ?? .unspecified,
+                        runID: run?.state.runID ?? "", requestID: run?.request.requestID ?? "", workflowID: id)
                 })
         }
     }
 
-    private func readEvicted(_ name: Name, completion: @escaping (Result<Execution?, any Error>) -> Void) {
-        guard hasEvictedRuns else { return completion(.success(nil)) }
-        let (condition, values): (String, [StateValue]) =
-            switch name {
-            case .index(let index): ("run = ?", [.number(index.rawValue)])
-            case .workflow(let id, runID: ""): ("workflow_id = ? ORDER BY run DESC LIMIT 1", [.text(id)])
-            case .workflow(let id, let runID): ("workflow_id = ? AND run_id = ?", [.text(id), .text(runID)])
-            }
-        readStore { database throws(StorageError) -> Result<StoredExecution?, any Error> in
-            let row = try EngineTables.runs(where: condition, values, in: database).first
-            do { return .success(try row?.decoded(withEventsIn: database)) } catch let error as StorageError {
-                throw error
-            } catch {
-                return .failure(error)
-            }
-        } completion: { [id = group.id] result in
-            completion(Result { try result.get().get().map { try Execution($0, group: id) } })
-        }
-    }
+    // MARK: - Reading the store
 
     /// A read stays queued when its caller leaves, so the number of open calls does not bound the reads.
-    private func readStore<Output: Sendable>(
-        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
-        completion: @escaping (Result<Output, any Error>) -> Void
+    private var obstacleToReading: GRPCStatus? {
+        let count = storeReadCount + loader.waiterCount
+        guard count >= group.node.limits.node.pendingReadCountMax else { return nil }
+        return CommandError.overloaded("node \(group.node.id) has \(count) reads of its disk waiting: try again later")
+            .status
+    }
+
+    /// Runs `body` while the run has the event in memory, and about a page of those after it, or before it.
+    func withEvents(
+        of run: Execution, from id: Int64, byteCountMax: Int = Execution.pageByteCountMax, isBackwards: Bool = false,
+        for call: any ServiceCall, _ body: @escaping () -> Void
     ) {
-        guard storeReadCount < group.node.limits.node.pendingReadCountMax else {
-            let reason = "node \(group.node.id) has \(storeReadCount) reads of its disk waiting: try again later"
-            return completion(.failure(CommandError.overloaded(reason)))
-        }
-        storeReadCount += 1
-        group.readStore(after: evictedAt, query) { [self] result in
-            storeReadCount -= 1
-            completion(result.mapError { $0 })
-        }
-    }
-
-    private static func status(_ what: String, _ error: any Error) -> GRPCStatus {
-        (error as? CommandError)?.status ?? GRPCStatus(.unavailable, "\(what): \(error)")
-    }
-
-    /// Until the store has converted the ended runs of release 0.1.0, it would deny that they exist.
-    private func whenConverted(_ call: any ServiceCall, _ body: @escaping () -> Void) {
-        let node = group.node
-        call.hold(
-            while: { [self] in
-                let count = node.phase == .stopped ? 0 : engine.unconvertedRunCount
-                return count == 0
-                    ? nil : "\(count) ended workflows of release 0.1.0 are still being converted: try again later"
-            }, until: node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds), node.clock,
-            then: body)
-    }
-
-    // MARK: - Listing
-
-    /// Shows `body` the runs that began before `index`, newest first, until it returns false. Evicted runs have no history.
-    /// - Parameter end: called when there are no more runs.
-    package func visit(
-        before index: LogIndex?, onlyInMemory: Bool = false, for call: any ServiceCall,
-        _ body: @escaping (Execution) -> Bool, end: @escaping () -> Void
-    ) {
-        let cursor = Cursor(
-            memory: .init(next: index), store: .init(next: index, isOver: onlyInMemory || !hasEvictedRuns))
-        if onlyInMemory { return visit(cursor, call, body, end) }
-        whenConverted(call) { [self] in visit(cursor, call, body, end) }
-    }
-
-    private struct Cursor {
-        struct Source {
-            /// Read, and not yet visited.
-            var page: ArraySlice<Execution> = []
-            /// The next page has the runs that began before this one.
-            var next: LogIndex?
-            var isOver = false
-
-            var needsPage: Bool { page.isEmpty && !isOver }
-        }
-
-        var memory: Source
-        var store: Source
-
-        /// A run that is evicted during a list is in both sources.
-        mutating func takeNewest() -> Execution? {
-            let (inMemory, inStore) = (memory.page.first?.id.index ?? 0, store.page.first?.id.index ?? 0)
-            let stored = inStore >= inMemory ? store.page.popFirst() : nil
-            return inMemory >= inStore ? memory.page.popFirst() : stored
+        let name = run.id
+        read(after: 0, until: nil, for: call) { database throws(StorageError) in
+            let reader = RunReader(database, group: name.group)
+            do {
+                return try reader.events(of: name.index, from: id, byteCountMax: byteCountMax, isBackwards: isBackwards)
+            } catch {
+                throw error as? StorageError ?? .damaged(file: database.path, offset: 0, reason: "\(error)")
+            }
+        } completion: { events in
+            run.with(events) {
+                run.history.has(id)
+                    ? body() : call.fail(.notFound, "workflow '\(run.request.workflowID)' has been deleted")
+            }
         }
     }
 
-    private func visit(
-        _ cursor: Cursor, _ call: any ServiceCall, _ body: @escaping (Execution) -> Bool, _ end: @escaping () -> Void
+    /// Runs `body` while the run has its whole history in memory.
+    func withHistory(of run: Execution, for call: any ServiceCall, _ body: @escaping () -> Void) {
+        guard !run.history.isWhole else { return body() }
+        withEvents(of: run, from: 1, byteCountMax: .max, for: call) {
+            run.history.isWhole
+                ? body() : call.fail(.unavailable, "the workflow has changed while it was read: try again")
+        }
+    }
+
+    /// Runs a query that may take long, on another thread. It sees every run as this node has applied it, and ends when the caller
+    /// has gone.
+    package func scan<Output: Sendable>(
+        for call: any ServiceCall, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        completion: @escaping (Output) -> Void
     ) {
         guard !call.isCancelled else { return }
-        var cursor = cursor
-        for _ in 0..<Self.visitCountPerTurnMax {
-            if cursor.memory.needsPage {
-                var page: [Execution] = []
-                engine.descending(below: cursor.memory.next) { run in
-                    page.append(run)
-                    return page.count < Self.pageRunCount
-                }
-                cursor.memory = .init(
-                    page: page[...], next: page.last?.id.index, isOver: page.count < Self.pageRunCount)
-            }
-            guard !cursor.store.needsPage else {
-                return readPage(cursor, call) { [self] in visit($0, call, body, end) }
-            }
-            guard let run = cursor.takeNewest() else { return end() }
-            guard body(run) else { return }
+        let (cancellation, milliseconds) = (Cancellation(), group.node.limits.node.listMillisecondsMax)
+        let timer = group.node.clock.schedule(after: .milliseconds(milliseconds)) {
+            cancellation.set()
+            call.fail(
+                .deadlineExceeded,
+                "the query has not ended within \(milliseconds) ms (node.listMillisecondsMax): narrow its filter")
         }
-        _ = group.node.clock.schedule(after: 0) { [self, cursor] in visit(cursor, call, body, end) }
+        call.onCancel = { cancellation.set() }
+        read(
+            after: engine.changedIndex, until: cancellation, for: call, query, always: timer.cancel,
+            completion: completion)
     }
 
-    private func readPage(_ cursor: Cursor, _ call: any ServiceCall, completion: @escaping (Cursor) -> Void) {
-        let before = cursor.store.next.map { Int64(clamping: $0.rawValue) } ?? .max
-        readStore { database throws(StorageError) in
-            try EngineTables.runs(
-                where: "remembered = 0 AND run < ? ORDER BY run DESC LIMIT \(Self.pageRunCount)", [.integer(before)],
-                in: database
-            ).map { (index: $0.index, run: try? $0.decoded(withEventsIn: nil)) }
-        } completion: { [id = group.id] result in
+    private func read<Output: Sendable>(
+        after index: LogIndex, until cancellation: Cancellation?, for call: any ServiceCall,
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output, always: @escaping () -> Void = {},
+        completion: @escaping (Output) -> Void
+    ) {
+        if let status = obstacleToReading {
+            always()
+            return call.fail(status)
+        }
+        storeReadCount += 1
+        group.readStore(after: index, until: cancellation, query) { [self] result in
+            storeReadCount -= 1
+            always()
             switch result {
-            case .success(let page):
-                var cursor = cursor
-                let runs = page.compactMap(\.run).map { Execution(of: $0.state, index: $0.index, group: id) }
-                // A row that cannot be decoded is left out, and does not end the list.
-                cursor.store = .init(page: runs[...], next: page.last?.index, isOver: page.count < Self.pageRunCount)
-                completion(cursor)
-            case .failure(let error): call.fail(Self.status("ended workflows cannot be listed", error))
+            case .success(let output): completion(output)
+            case .failure(let error):
+                call.fail(.unavailable, "the workflows cannot be read now: \(error)")
+                if case .damaged = error { group.node.stop(ifFatal: error) }
             }
         }
     }
@@ -236,14 +195,22 @@ package final class Runs {
         if let status = call.obstacle(toWaitingBeside: waiters.count, on: group.node) { return call.fail(status) }
         let index = run.id.index
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
-            // A full cluster evicts a run as it ends. After a snapshot, only the store knows of its end.
-            if let current = engine.run(index) ?? (run.isRunning ? nil : run) { return answer(current, rejection) }
-            find(.index(index), for: call) { stored in
-                if stored.isRunning || !answer(stored, nil) {
-                    call.fail(.unavailable, "the run cannot be read now: try again")
+            if let current = engine.cache[index], current.space?.isDeleted == false {
+                return answer(current, rejection)
+            }
+            guard engine.cache[index] == nil, !engine.cache.isAbsent(.index(index)) else {
+                call.fail(.notFound, "the workflow has been deleted")
+                return true
+            }
+            // After a snapshot, only the store knows what has become of it.
+            loader.fetch([.index(index)]) { [waiters] failure in
+                if let failure {
+                    waiters.fail(index, "the workflow cannot be read: \(failure)")
+                } else {
+                    waiters.recheck(index)
                 }
             }
-            return true
+            return false
         }
         waiters.add(waiter, for: index)
         let remove = { [weak waiters, weak waiter] in if let waiter { waiters?.remove(waiter, for: index) } }

@@ -11,7 +11,8 @@ import RaftoralTransport
 /// workflow task travels with the next task that is handed out (`CarriedQueries`).
 final class PendingQueries {
     private final class Query {
-        let run: Execution
+        /// As it was when it last changed. It does not change while it is not in the cache.
+        var run: Execution
         let query: [UInt8]
         let call: any ServiceCall
         /// A worker has it as a task of its own.
@@ -45,8 +46,7 @@ final class PendingQueries {
         lastNumber = node.random.next() >> 2
     }
 
-    /// As the machine has it now. One that it has forgotten does not change any more.
-    private func run(of query: Query) -> Execution { dispatcher.engine.run(query.run.id.index) ?? query.run }
+    private func run(of query: Query) -> Execution { dispatcher.engine.cache[query.run.id.index] ?? query.run }
 
     // MARK: - Asking
 
@@ -93,7 +93,10 @@ final class PendingQueries {
 
     func runChanged(_ index: LogIndex) {
         guard !byRun.isEmpty else { return }
-        for number in byRun[index] ?? [] { dispatch(number) }
+        for number in byRun[index] ?? [] {
+            if let query = queries[number] { query.run = run(of: query) }
+            dispatch(number)
+        }
     }
 
     /// Sends the query on its way, unless it is under way.
@@ -106,8 +109,11 @@ final class PendingQueries {
             dispatcher.remove(.query(number))
             announce(number, query)
         } else if run.state.previousStartedEventID > 0, !dispatcher.isQueued(.query(number)) {
-            dispatcher.enqueue(
-                .query(number), of: run, due: dispatcher.group.milliseconds, mayStick: mayStick)
+            let position = TaskPosition(
+                dueMilliseconds: dispatcher.group.milliseconds, run: run.id.index, scheduledEventID: 0)
+            let task = StoredTask(
+                queue: run.workflowQueue, position: position, attempt: 1, priorityKey: run.priorityKey())
+            dispatcher.enqueue(.query(number), task, of: run, mayStick: mayStick)
         }
     }
 
@@ -151,7 +157,7 @@ final class PendingQueries {
         let run = run(of: query)
         guard run.state.previousStartedEventID > 0, run.state.workflowTask?.startedIndex ?? 0 == 0,
             dispatcher.stickyQueue(of: run) == nil,
-            !dispatcher.isPolled(dispatcher.normalQueue(of: run), within: Self.workerSilence)
+            !dispatcher.isPolled(run.workflowQueue, within: Self.workerSilence)
         else { return }
         remove(number)?.call.fail(.failedPrecondition, "no poller seen for task queue recently, worker may be down")
     }

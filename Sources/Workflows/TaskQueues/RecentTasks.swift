@@ -9,9 +9,9 @@ struct RecentTasks {
     private var arrivals: Deque<(time: Nanoseconds, poll: String)> = []
 
     /// How long the leader remembers the task of a forwarded poll: longer than it takes to notice a dead connection.
-    private static let keptNanoseconds = Nanoseconds.seconds(60)
+    static let keptMilliseconds: Int64 = 60_000
     /// Tasks that the leader remembers for polls that are forwarded again.
-    private static let countMax = 100_000
+    static let countMax = 100_000
 
     /// The id of the poll for which a task was handed out; empty when it cannot be passed on.
     static func poll(of requestID: String) -> String {
@@ -28,7 +28,9 @@ struct RecentTasks {
     mutating func take(_ poll: String) -> TaskToken? { tasks.removeValue(forKey: poll)?.token }
 
     mutating func forget(now: Nanoseconds) {
-        while let first = arrivals.first, first.time + Self.keptNanoseconds < now || arrivals.count > Self.countMax {
+        while let first = arrivals.first,
+            first.time + .milliseconds(UInt64(Self.keptMilliseconds)) < now || arrivals.count > Self.countMax
+        {
             // The poll may have got another task since.
             if tasks[first.poll]?.time == first.time { tasks[first.poll] = nil }
             arrivals.removeFirst()

@@ -26,29 +26,31 @@ extension TaskDispatcher {
     // MARK: - By a command of its own
 
     /// False: the task is gone, and the worker still waits.
-    func handOut(_ task: QueuedTask, to poller: Poller) -> Bool {
-        let requestID = requestID(for: poller)
-        let command: ExecutionCommand
-        switch task {
-        case .query(let number): return queries.handOut(number, to: poller)
-        case .workflow(let index):
-            guard let pending = engine.run(index)?.state.workflowTask, pending.startedIndex == 0 else { return false }
-            command = .startWorkflowTask(
-                .init(
-                    run: index, scheduledEventID: pending.scheduledEventID, attempt: pending.attempt,
-                    identity: poller.identity, requestID: requestID, isFromStickyQueue: poller.isSticky))
-        case .activity(let index, let scheduledEventID):
-            guard let activity = engine.run(index)?.activities.element(ofEvent: scheduledEventID), activity.isWaiting,
-                TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity) == poller.key
-            else { return false }
-            command = .startActivity(
-                .init(
-                    run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
-                    identity: poller.identity, requestID: requestID))
+    func handOut(_ entry: TaskQueue.Entry, to poller: Poller) -> Bool {
+        if case .query(let number) = entry.task { return queries.handOut(number, to: poller) }
+        // The entry refuses a task that is out of date, and has brought its run into memory by then.
+        let run = entry.stored.position.run
+        guard let task = isUncached(run) ? entry.stored : engine.run(run)?.waitingTask(entry.task) else { return false }
+        guard task.queue == entry.stored.queue else {
+            enqueue(entry.task)
+            return false
         }
+        let (requestID, eventID) = (requestID(for: poller), task.position.scheduledEventID)
+        let command: ExecutionCommand =
+            task.queue.kind == .workflow
+            ? .startWorkflowTask(
+                .init(
+                    run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
+                    requestID: requestID,
+                    isFromStickyQueue: poller.isSticky))
+            : .startActivity(
+                .init(
+                    run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
+                    requestID: requestID,
+                    taskQueue: task.queue.name))
         propose(command, requestID, for: poller) { [weak self] isKnown in
             guard let self else { return }
-            if isLeading { enqueueAgain(task, mayStick: poller.isSticky, isFirst: true) }
+            if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
             if isKnown { pollAgain(poller) }
         }
         return true
@@ -90,39 +92,42 @@ extension TaskDispatcher {
     // MARK: - By the command that schedules it
 
     /// Proposes the command with the workers that wait for the tasks which it may bring.
-    func propose(_ command: ExecutionCommand, completion: @escaping (Result<ExecutionResult, CommandError>) -> Void) {
-        let offers = takeOffers(for: command)
-        guard !offers.isEmpty else { return group.propose(command, completion: completion) }
-        group.propose(command, offers: offers) { [self] result in
+    func propose(
+        _ command: ExecutionCommand, in namespace: String = "",
+        completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
+    ) {
+        let offers = takeOffers(for: command, in: namespace)
+        guard !offers.isEmpty else { return group.propose(command, in: namespace, completion: completion) }
+        group.propose(command, offers: offers, in: namespace) { [self] result in
             settle(offers, isKnown: (try? result.get()) != nil)
             completion(result)
         }
     }
 
     /// The workers who wait for tasks that the command is about to bring. They are in no queue until `settle`.
-    private func takeOffers(for command: ExecutionCommand) -> [TaskOffer] {
-        guard isLeading else { return [] }
+    private func takeOffers(for command: ExecutionCommand, in name: String) -> [TaskOffer] {
+        guard isLeading, let namespace = engine.namespaces[name]?.number else { return [] }
         func workflowTask(of run: Execution?) -> [TaskQueueKey] {
             guard let run, run.isRunning, run.state.workflowTask == nil else { return [] }
-            return [stickyQueue(of: run) ?? normalQueue(of: run)]
+            return [stickyQueue(of: run) ?? run.workflowQueue]
         }
         let keys: [TaskQueueKey]
         switch command {
         case .start(let start) where !start.request.requestEagerExecution:
-            keys = [TaskQueueKey(name: start.request.taskQueue?.name ?? "", kind: .workflow)]
+            keys = [TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .workflow)]
         case .signal(let signal):
             let execution = signal.request.workflowExecution
             keys = workflowTask(
-                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? ""))
+                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
         case .endActivity(let end): keys = workflowTask(of: end.target.token.flatMap { engine.run($0.run) })
         case .update(let asked):
             let execution = asked.request.workflowExecution
             keys = workflowTask(
-                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? ""))
+                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
         case .advance(let advance): keys = workflowTask(of: engine.run(advance.run))
         case .completeWorkflowTask(let completion):
             keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
-                TaskQueueKey(name: $0, kind: .activity)
+                TaskQueueKey(namespace, name: $0, kind: .activity)
             }
         default: return []
         }
@@ -165,11 +170,11 @@ extension TaskDispatcher {
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
         case .released?: requeue(token)
-        case nil: if isLeading { claim(token, requestID) }
+        case nil: claim(token, requestID)
         }
     }
 
-    /// A former leader has handed the task out. Its poll may have come here already.
+    /// Another node has handed the task out. If this one leads by now, the poll may have come here already.
     private func claim(_ token: TaskToken, _ requestID: String) {
         let poll = RecentTasks.poll(of: requestID)
         guard !poll.isEmpty else { return }

@@ -4,7 +4,7 @@ import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
 
-/// Brings tasks and workers together. Lives on the leader of the group; what waits is found again in the state by the next one.
+/// Brings tasks and workers together. Lives on the leader of the group; what waits is found again in the state store by the next one.
 ///
 /// A task is handed out by a command of the log, so that it belongs to one worker whatever becomes of the leader. A worker that
 /// has gone meanwhile never keeps it: the task goes back at once.
@@ -13,10 +13,12 @@ final class TaskDispatcher {
     let group: any Group
     private let machine: EngineMachine
     private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
-    /// Every task that waits, in one queue each.
-    private var entries: [QueuedTask: TaskQueue.Entry] = [:]
+    /// The tasks that wait in memory, in one queue each.
+    private(set) var entries: [QueuedTask: TaskQueue.Entry] = [:]
     /// Queues to check on the next tick: sticky queues with tasks, and queues in which a task's proposal failed.
     var watched: Set<TaskQueueKey> = []
+    /// A queue that is not among `queues` has no tasks.
+    private(set) var knowsAllQueues = false
     private var sweepAt: Nanoseconds = 0
     private var pollerCount = 0
     /// Every node knows those that have told it, and the leader all.
@@ -35,6 +37,13 @@ final class TaskDispatcher {
         node = group.node
         self.machine = machine
         self.group = group
+        takeHandOuts()
+    }
+
+    /// Every node notes the tasks of forwarded polls, because it may be the next leader. The store has those of earlier entries.
+    func takeHandOuts() {
+        for handOut in machine.handOuts { recentTasks.add(handOut.token, of: handOut.poll, now: now) }
+        machine.handOuts = []
     }
 
     var isLeading: Bool { term > 0 }
@@ -51,41 +60,25 @@ final class TaskDispatcher {
         let wasLeading = isLeading
         term = leading
         if wasLeading { stepDown() }
-        if isLeading { rebuild() }
-    }
-
-    /// One pass over what is open.
-    private func rebuild() {
-        for run in engine.allRuns() where run.isRunning {
-            if let task = run.state.workflowTask {
-                if task.startedIndex == 0 {
-                    enqueue(workflowTaskOf: run)
-                } else {
-                    recentTasks.add(run.token(of: task), of: RecentTasks.poll(of: task.requestID), now: now)
-                }
-            }
-            for activity in run.activities where activity.isQueued {
-                if activity.startedIndex == 0 {
-                    enqueue(activity, of: run)
-                } else {
-                    recentTasks.add(run.token(of: activity), of: RecentTasks.poll(of: activity.requestID), now: now)
-                }
-            }
-        }
+        knowsAllQueues = engine.runningCount == 0
     }
 
     /// The new leader has the tasks. The workers find it by themselves.
     private func stepDown() {
-        let old = queues.ordered { $0.key < $1.key }.map(\.value)
-        (entries, watched, pollerCount) = ([:], [], 0)
-        recentTasks = RecentTasks()
+        for poller in drop(queues.values.ordered { $0.key < $1.key }) { sendToLeader(poller) }
+        watched = []
+        queries.failAll()
+    }
+
+    /// Returns their pollers.
+    private func drop(_ old: [TaskQueue]) -> [Poller] {
         for queue in old {
             queue.timer?.cancel()
-            while let entry = queue.first { queue.remove(entry) }
+            while let entry = queue.first { remove(entry.task) }
+            pollerCount -= queue.pollers.count
+            queues[queue.key] = nil
         }
-        queues = [:]
-        for poller in old.flatMap(\.pollers) { sendToLeader(poller) }
-        queries.failAll()
+        return old.flatMap(\.pollers)
     }
 
     private func sendToLeader(_ poller: Poller) {
@@ -101,12 +94,9 @@ final class TaskDispatcher {
         guard isLeading else { return }
         for effect in effects {
             switch effect {
-            case .workflowTaskQueued(let index):
-                if let run = engine.run(index) { enqueue(workflowTaskOf: run) }
+            case .workflowTaskQueued(let index): enqueue(.workflow(index))
             case .activityQueued(let index, let scheduledEventID):
-                guard let run = engine.run(index), let activity = run.activities.element(ofEvent: scheduledEventID)
-                else { continue }
-                enqueue(activity, of: run)
+                enqueue(.activity(index, scheduledEventID: scheduledEventID))
             case .activityWithdrawn(let index, let scheduledEventID):
                 withdraw(.activity(index, scheduledEventID: scheduledEventID))
             case .handedOut(_, let token):
@@ -117,65 +107,49 @@ final class TaskDispatcher {
             case .changed(let index): queries.runChanged(index)
             case .queriesAnswered(_, let results): queries.answer(results)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
-            case .forgotten, .updateRejected, .updateAborted, .queryAnnounced: continue
+            case .namespaceDeleted(let number):
+                for poller in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
+                    poller.timer?.cancel()
+                    poller.call.fail(.notFound, "the namespace has been deleted")
+                }
+            case .updateRejected, .updateAborted, .queryAnnounced: continue
             }
         }
     }
 
-    private func enqueue(_ activity: PendingActivity, of run: Execution, isFirst: Bool = false) {
-        guard activity.isWaiting else { return }
-        let entry = TaskQueue.Entry(
-            .activity(run.id.index, scheduledEventID: activity.scheduledEventID),
-            dueMilliseconds: activity.attemptMilliseconds,
-            priorityKey: priorityKey(run.request.priority + activity.attributes.priority), expires: nil)
-        add(entry, to: TaskQueueKey(name: activity.attributes.taskQueue?.name ?? "", kind: .activity), isFirst: isFirst)
+    /// Queues the task if it waits. Its run is in memory.
+    func enqueue(_ task: QueuedTask, mayStick: Bool = true, isFirst: Bool = false) {
+        guard let run = task.run.flatMap(engine.run), let stored = run.waitingTask(task) else { return }
+        enqueue(task, stored, of: run, mayStick: mayStick && stored.queue.kind == .workflow, isFirst: isFirst)
     }
 
-    private func enqueue(workflowTaskOf run: Execution, mayStick: Bool = true, isFirst: Bool = false) {
-        guard let task = run.state.workflowTask, task.startedIndex == 0 else { return }
-        enqueue(.workflow(run.id.index), of: run, due: task.scheduledMilliseconds, mayStick: mayStick, isFirst: isFirst)
-    }
-
-    /// For the workers of the run's workflow.
     /// - Parameter mayStick: the worker that has the run in its cache comes first, for as long as it has asked.
-    func enqueue(_ task: QueuedTask, of run: Execution, due: Int64, mayStick: Bool, isFirst: Bool = false) {
-        let sticky = mayStick ? stickyQueue(of: run) : nil
+    func enqueue(_ task: QueuedTask, _ stored: StoredTask, of run: Execution, mayStick: Bool, isFirst: Bool = false) {
+        guard mayStick, let sticky = stickyQueue(of: run) else {
+            return add(.init(task, stored), to: stored.queue, isFirst: isFirst)
+        }
         let asked = run.state.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
         let timeout = asked > 0 ? UInt64(min(asked, 86_400_000)) : node.limits.node.stickyTaskMilliseconds
-        let entry = TaskQueue.Entry(
-            task, dueMilliseconds: due, priorityKey: priorityKey(run.request.priority),
-            expires: sticky.map { _ in
-                injectedBugs.contains(.ignoresStickyTimeouts) ? .max : now + .milliseconds(timeout)
-            })
-        add(entry, to: sticky ?? normalQueue(of: run), isFirst: isFirst)
+        let expires = injectedBugs.contains(.ignoresStickyTimeouts) ? .max : now + .milliseconds(timeout)
+        add(.init(task, stored, expires: expires), to: sticky, isFirst: isFirst)
     }
 
     /// The task has not reached a worker, or not the one that has its run in the cache.
-    func enqueueAgain(_ task: QueuedTask, mayStick: Bool, isFirst: Bool = false) {
-        switch task {
-        case .workflow(let index):
-            if let run = engine.run(index) { enqueue(workflowTaskOf: run, mayStick: mayStick, isFirst: isFirst) }
-        case .activity(let index, let scheduledEventID):
-            guard let run = engine.run(index), let activity = run.activities.element(ofEvent: scheduledEventID) else {
-                return
-            }
-            enqueue(activity, of: run, isFirst: isFirst)
-        case .query(let number): queries.dispatch(number, mayStick: mayStick)
+    func enqueueAgain(_ entry: TaskQueue.Entry, mayStick: Bool, isFirst: Bool = false) {
+        if case .query(let number) = entry.task { return queries.dispatch(number, mayStick: mayStick) }
+        guard isUncached(entry.stored.position.run) else {
+            return enqueue(entry.task, mayStick: mayStick, isFirst: isFirst)
         }
+        if entries[entry.task] == nil { add(.init(entry.task, entry.stored), to: entry.stored.queue, isFirst: isFirst) }
     }
 
-    private func priorityKey(_ priority: [UInt8]) -> Int32 {
-        priority.isEmpty ? 0 : (try? Temporal.Priority(decoding: priority))?.priorityKey ?? 0
-    }
-
-    func normalQueue(of run: Execution) -> TaskQueueKey {
-        TaskQueueKey(name: run.state.request.taskQueue?.name ?? "", kind: .workflow)
-    }
+    /// Whether only the store knows the run.
+    func isUncached(_ run: LogIndex) -> Bool { engine.cache[run] == nil && !engine.cache.isAbsent(.index(run)) }
 
     /// The queue of the worker that has the run in its cache, as long as that worker polls.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
         guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty else { return nil }
-        let key = TaskQueueKey(name: name, kind: .workflow)
+        let key = TaskQueueKey(run.state.namespace, name: name, kind: .workflow)
         return isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds)) ? key : nil
     }
 
@@ -186,7 +160,7 @@ final class TaskDispatcher {
 
     private func queue(_ key: TaskQueueKey) -> TaskQueue {
         if let queue = queues[key] { return queue }
-        let queue = TaskQueue(key)
+        let queue = TaskQueue(key, unread: knowsAllQueues ? nil : .first)
         queues[key] = queue
         return queue
     }
@@ -198,25 +172,22 @@ final class TaskDispatcher {
             if known.queue === queue { return }
             known.queue?.remove(known)
         }
+        entries[entry.task] = nil
+        if !isFirst { queue.added.count(now: now) }
+        if isFirst || !leavesToStore(entry, queue) { keep(entry, in: queue, isFirst: isFirst) }
+        if !isFirst { match(queue) }
+        if entry.queue != nil, isFirst || entry.expires != nil { watched.insert(key) }
+    }
+
+    func keep(_ entry: TaskQueue.Entry, in queue: TaskQueue, isFirst: Bool = false) {
         entries[entry.task] = entry
         queue.add(entry, isFirst: isFirst)
-        if !isFirst {
-            queue.added.count(now: now)
-            match(queue)
-        }
-        if entry.queue != nil, isFirst || entry.expires != nil { watched.insert(key) }
     }
 
     /// Takes a task out of its queue that waits no more. Effects come late: it may wait again by now.
     private func withdraw(_ task: QueuedTask) {
         guard !entries.isEmpty, entries[task] != nil, !injectedBugs.contains(.keepsDeadTasks) else { return }
-        let isWaiting =
-            switch task {
-            case .workflow(let index): engine.run(index)?.state.workflowTask?.startedIndex == 0
-            case .activity(let index, let id): engine.run(index)?.activities.element(ofEvent: id)?.isWaiting == true
-            case .query: false
-            }
-        if !isWaiting { remove(task) }
+        if task.run.flatMap(engine.run)?.waitingTask(task) == nil { remove(task) }
     }
 
     func isQueued(_ task: QueuedTask) -> Bool { entries[task] != nil }
@@ -278,7 +249,7 @@ final class TaskDispatcher {
 
     /// A worker for whatever comes next. Nil when tasks wait for workers, or the rate is limited.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = queues[key], queue.taskCount == 0, queue.rate.perSecond == nil,
+        guard let queue = queues[key], queue.taskCount == 0, queue.unread == nil, queue.rate.perSecond == nil,
             let poller = queue.takePoller()
         else { return nil }
         pollerCount -= 1
@@ -314,7 +285,7 @@ final class TaskDispatcher {
     private func unstickTasks(of key: TaskQueueKey, expiredAt time: Nanoseconds) {
         while let entry = queues[key]?.first, let expires = entry.expires, expires <= time {
             remove(entry.task)
-            enqueueAgain(entry.task, mayStick: false)
+            enqueueAgain(entry, mayStick: false)
         }
     }
 
@@ -337,14 +308,22 @@ final class TaskDispatcher {
         guard isLeading else { return }
         let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)
         for key in watched.ordered() {
+            watched.remove(key)
             if let queue = queues[key] { match(queue) }
             unstickTasks(of: key, expiredAt: isPolled(key, within: stickySpan) ? now : .max)
-            if queues[key]?.first?.expires == nil, queues[key]?.isMatchable(now: now) != true { watched.remove(key) }
+            if queues[key]?.first?.expires != nil || queues[key]?.isMatchable(now: now) == true { watched.insert(key) }
         }
         recentTasks.forget(now: now)
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(30)
-        queues = queues.filter { !$0.value.isUnused || now <= $0.value.polledAt + Self.pollerMemory }
+        // The store has the tasks of a queue that nobody polls. They stay in memory as long as there are few such queues.
+        let isCrowded = queues.count > node.limits.node.queuedTaskCountMax / 8
+        let unused = queues.values.filter { queue in
+            queue.pollers.isEmpty && (queue.polledAt == 0 || now > queue.polledAt + Self.pollerMemory)
+                && (isCrowded || queue.taskCount == 0)
+        }
+        if unused.contains(where: { $0.taskCount > 0 || $0.unread != nil }) { knowsAllQueues = false }
+        _ = drop(unused)
     }
 
     /// For so long a queue shows a worker that has polled it.
@@ -356,11 +335,12 @@ final class TaskDispatcher {
         while queue.isMatchable(now: now), let entry = queue.first, let poller = queue.takePoller() {
             pollerCount -= 1
             remove(entry.task)
-            let isHandedOut = handOut(entry.task, to: poller)
+            let isHandedOut = handOut(entry, to: poller)
             if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { queue.rate.spend(now: now) }
             // A proposal that fails at once has put its task back. The next worker's would fail likewise.
             if !isHandedOut { returnToQueue(poller) } else if queue.first?.task == entry.task { break }
         }
+        readBacklog(of: queue)
         queue.timer?.cancel()
         queue.timer = nil
         let until = queue.rate.nextTaskAt

@@ -1,22 +1,27 @@
 import DequeModule
 import RaftoralBase
+import RaftoralEngine
 import RaftoralRouter
 
 /// Which queue a worker polls.
 struct TaskQueueKey: Hashable, Comparable {
     enum Kind: Comparable { case workflow, activity }
 
+    let namespace: Namespace.Number
     private let bytes: UTF8Key
     let kind: Kind
 
-    init(name: String, kind: Kind) {
+    init(_ namespace: Namespace.Number, name: String, kind: Kind) {
+        self.namespace = namespace
         bytes = UTF8Key(name)
         self.kind = kind
     }
 
     var name: String { bytes.text }
 
-    static func < (one: Self, other: Self) -> Bool { (one.bytes, one.kind) < (other.bytes, other.kind) }
+    static func < (one: Self, other: Self) -> Bool {
+        (one.namespace, one.bytes, one.kind) < (other.namespace, other.bytes, other.kind)
+    }
 }
 
 /// Something that waits for a worker.
@@ -25,6 +30,13 @@ enum QueuedTask: Hashable {
     case activity(LogIndex, scheduledEventID: Int64)
     /// A question about a run, by its number.
     case query(UInt64)
+
+    var run: LogIndex? {
+        switch self {
+        case .workflow(let run), .activity(let run, _): run
+        case .query: nil
+        }
+    }
 }
 
 /// A worker that waits for a task.
@@ -61,16 +73,14 @@ final class TaskQueue {
         let task: QueuedTask
         /// Nil: it has left.
         fileprivate(set) unowned var queue: TaskQueue?
-        /// When it became due, by the cluster's time.
-        let dueMilliseconds: Int64
-        let priorityKey: Int32
+        /// With the queue that all workers poll. Of a query, only the queue and the time have a meaning.
+        let stored: StoredTask
         /// In the queue of one worker: when it goes to the queue that all poll.
         let expires: Nanoseconds?
 
-        init(_ task: QueuedTask, dueMilliseconds: Int64, priorityKey: Int32, expires: Nanoseconds?) {
+        init(_ task: QueuedTask, _ stored: StoredTask, expires: Nanoseconds? = nil) {
             self.task = task
-            self.dueMilliseconds = dueMilliseconds
-            self.priorityKey = priorityKey
+            self.stored = stored
             self.expires = expires
         }
     }
@@ -79,8 +89,10 @@ final class TaskQueue {
     /// With some that have left, but never as the first one.
     private var entries: Deque<Entry> = []
     private(set) var taskCount = 0
-    /// Of tasks with a priority, by its key.
-    private(set) var priorityCounts: [Int32: Int] = [:]
+    /// Tasks from here on may be only in the state store. Nil: all are in memory.
+    var unread: TaskPosition?
+    /// While the store is read: the tasks that have come meanwhile, and that its answer may lack.
+    var arrivals: [StoredTask]?
     private(set) var pollers: Deque<Poller> = []
     /// When a worker last polled, and which ones do.
     var polledAt: Nanoseconds = 0
@@ -94,9 +106,7 @@ final class TaskQueue {
     /// Workers that the description of a task queue lists.
     private static let identityCountMax = 1_000
 
-    init(_ key: TaskQueueKey) { self.key = key }
-
-    var isUnused: Bool { taskCount == 0 && pollers.isEmpty }
+    init(_ key: TaskQueueKey, unread: TaskPosition? = nil) { (self.key, self.unread) = (key, unread) }
 
     func isMatchable(now: Nanoseconds) -> Bool { taskCount > 0 && !pollers.isEmpty && now >= rate.nextTaskAt }
 
@@ -108,21 +118,22 @@ final class TaskQueue {
         entry.queue = self
         if isFirst { entries.prepend(entry) } else { entries.append(entry) }
         taskCount += 1
-        if entry.priorityKey != 0 { priorityCounts[entry.priorityKey, default: 0] += 1 }
     }
 
     func remove(_ entry: Entry) {
         entry.queue = nil
         taskCount -= 1
-        if let count = priorityCounts[entry.priorityKey] {
-            priorityCounts[entry.priorityKey] = count > 1 ? count - 1 : nil
-        }
         while let first = entries.first, first.queue == nil { entries.removeFirst() }
         if entries.count > 2 * taskCount + 64 { entries.removeAll { $0.queue == nil } }
     }
 
-    /// The first tasks, at most so many.
-    func oldest(_ count: Int) -> [Entry] { entries.prefix(count).filter { $0.queue != nil } }
+    /// Of the tasks in memory.
+    var backlog: Backlog {
+        entries.reduce(into: Backlog()) { backlog, entry in
+            guard entry.queue != nil else { return }
+            backlog.add(priorityKey: entry.stored.priorityKey, dueMilliseconds: entry.stored.position.dueMilliseconds)
+        }
+    }
 
     // MARK: - Pollers
 

@@ -12,11 +12,16 @@ package struct WorkerList {
     }
 
     private let limits: NodeLimits
-    private var workers: [String: Worker] = [:]
+    private struct Key: Hashable {
+        let namespace: UInt32
+        let instance: String
+    }
+
+    private var workers: [Key: Worker] = [:]
 
     init(limits: NodeLimits) { self.limits = limits }
 
-    package mutating func record(_ encoded: [UInt8], now: Nanoseconds) throws(GRPCStatus) {
+    package mutating func record(_ encoded: [UInt8], in namespace: UInt32, now: Nanoseconds) throws(GRPCStatus) {
         guard encoded.count <= limits.workerHeartbeatByteCountMax else {
             throw GRPCStatus(
                 .invalidArgument,
@@ -27,7 +32,8 @@ package struct WorkerList {
         else {
             throw GRPCStatus(.invalidArgument, "a worker's heartbeat is malformed or has no worker_instance_key")
         }
-        workers[heartbeat.workerInstanceKey] = nil
+        let key = Key(namespace: namespace, instance: heartbeat.workerInstanceKey)
+        workers[key] = nil
         if heartbeat.status == .shutdown { return }
         if workers.count >= limits.listedWorkerCountMax { workers = workers.filter { $0.value.expires > now } }
         guard workers.count < limits.listedWorkerCountMax else {
@@ -35,20 +41,24 @@ package struct WorkerList {
                 .resourceExhausted,
                 "\(workers.count) workers are listed already: this one gets tasks, but is not listed")
         }
-        workers[heartbeat.workerInstanceKey] = Worker(
+        workers[key] = Worker(
             heartbeat: heartbeat, info: .init(workerHeartbeat: encoded),
             expires: now + .milliseconds(limits.listedWorkerMilliseconds))
     }
 
     /// The heartbeat that comes with the call of a worker that shuts down. The call succeeds without it, too.
-    mutating func recordLast(_ encoded: [UInt8], now: Nanoseconds) { try? record(encoded, now: now) }
+    mutating func recordLast(_ encoded: [UInt8], in namespace: UInt32, now: Nanoseconds) {
+        try? record(encoded, in: namespace, now: now)
+    }
 
-    package func worker(_ key: String, now: Nanoseconds) -> Worker? {
-        workers[key].flatMap { $0.expires > now ? $0 : nil }
+    package func worker(_ key: String, in namespace: UInt32, now: Nanoseconds) -> Worker? {
+        workers[Key(namespace: namespace, instance: key)].flatMap { $0.expires > now ? $0 : nil }
     }
 
     /// In the order of their keys.
-    package func workers(after key: String, now: Nanoseconds) -> [Worker] {
-        workers.keys.filter { $0 > key }.ordered().compactMap { worker($0, now: now) }
+    package func workers(after key: String, in namespace: UInt32, now: Nanoseconds) -> [Worker] {
+        workers.keys.filter { $0.namespace == namespace && $0.instance > key }.map(\.instance).ordered().compactMap {
+            worker($0, in: namespace, now: now)
+        }
     }
 }

@@ -22,7 +22,7 @@ extension TemporalService {
         }
         var start = start
         start.function = function
-        start.request.namespace = Workflows.namespace
+        start.request.namespace = namespace
         return start
     }
 

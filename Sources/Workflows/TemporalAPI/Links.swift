@@ -4,17 +4,19 @@ import RaftoralTemporalMessages
 // Answers say which event a call has led to. Callers put these links into their own histories.
 extension Temporal.WorkflowExecution {
     /// To the first event of the run.
-    var startLink: Temporal.Link { link(.eventRef(.init(eventID: 1, eventType: .workflowExecutionStarted))) }
-
-    /// To the event of a request, which may have no id yet.
-    func link(toRequest requestID: String, _ type: Temporal.EventType) -> Temporal.Link {
-        link(.requestIDRef(.init(requestID: requestID, eventType: type)))
+    func startLink(in namespace: String) -> Temporal.Link {
+        link(.eventRef(.init(eventID: 1, eventType: .workflowExecutionStarted)), in: namespace)
     }
 
-    private func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
+    /// To the event of a request, which may have no id yet.
+    func link(toRequest requestID: String, _ type: Temporal.EventType, in namespace: String) -> Temporal.Link {
+        link(.requestIDRef(.init(requestID: requestID, eventType: type)), in: namespace)
+    }
+
+    private func link(_ reference: Temporal.Link.WorkflowEvent.Reference, in namespace: String) -> Temporal.Link {
         Temporal.Link(
             variant: .workflowEvent(
-                .init(namespace: Workflows.namespace, workflowID: workflowID, runID: runID, reference: reference))
+                .init(namespace: namespace, workflowID: workflowID, runID: runID, reference: reference))
         )
     }
 }
@@ -25,7 +27,7 @@ extension Execution {
         Temporal.Link(
             variant: .workflow(
                 .init(
-                    namespace: Workflows.namespace, workflowID: request.workflowID, runID: state.runID,
+                    namespace: namespace, workflowID: request.workflowID, runID: state.runID,
                     reason: reason)))
     }
 }

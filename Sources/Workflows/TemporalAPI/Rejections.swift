@@ -14,6 +14,21 @@ extension ExecutionRejection {
         switch self {
         case .notFound(let reason): (GRPCStatus(.notFound, reason), nil)
         case .invalid(let reason): (GRPCStatus(.invalidArgument, reason), nil)
+        case .namespaceNotFound(let name):
+            (GRPCStatus(.notFound, "Namespace \(name) is not found."), .namespaceNotFound(name))
+        case .namespaceExists(let name):
+            (
+                GRPCStatus(.alreadyExists, "Namespace \"\(name)\" already exists"),
+                StatusDetails("temporal.api.errordetails.v1.NamespaceAlreadyExistsFailure", [])
+            )
+        case .namespaceDeprecated(let name):
+            (
+                GRPCStatus(
+                    .failedPrecondition, "Namespace has invalid state: Deprecated. '\(name)' starts no more workflows."),
+                StatusDetails(
+                    "temporal.api.errordetails.v1.NamespaceInvalidStateFailure",
+                    Temporal.NamespaceInvalidStateFailure(namespace: name, state: .deprecated).encoded())
+            )
         case .outdated: (GRPCStatus(.unavailable, "ended workflows were looked up too late: try again"), nil)
         case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)
         case .closing:

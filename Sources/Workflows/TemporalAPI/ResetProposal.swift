@@ -2,8 +2,8 @@ import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
 
-/// A reset on its way into the log. Applying reads no disk, so the histories that the machine has forgotten travel with the
-/// reset, or ahead of it in pieces.
+/// A reset on its way into the log. The ended runs that have continued the one to reset may be any number, so what the reset needs of
+/// them travels with it, or ahead of it in pieces. Below protocol level 7 so do all runs that the engine has forgotten.
 final class ResetProposal {
     private var reset: ExecutionCommand.Reset
     private let call: any ServiceCall
@@ -27,36 +27,50 @@ final class ResetProposal {
 
     deinit { service.runs.resetByteCount -= byteCount }
 
-    /// Adds the run if the machine has forgotten it, and likewise the runs that have continued it as new. Then proposes.
-    func collect(_ execution: Temporal.WorkflowExecution?) {
+    /// Goes through the run and those that have continued it as new. Then proposes.
+    func collect(_ execution: Temporal.WorkflowExecution?, isBase: Bool = true) {
         guard !call.isCancelled else { return }
-        service.runs.find(execution, for: call) { [self] run in
-            guard service.engine.run(run.id.index) == nil else { return propose(upTo: run.execution) }
-            let forgotten = byteCount == 0 ? ForgottenRun(base: run) : ForgottenRun(successor: run, for: reset.request)
-            reset.forgotten.append(forgotten)
-            // The rest of its encoding takes less than 32 bytes.
-            byteCount += forgotten.state.count + forgotten.history.count + 32
-            guard byteCount <= ResetPieces.byteCountMax else {
-                return call.fail(
-                    .failedPrecondition,
-                    "workflow '\(run.request.workflowID)' cannot be reset: its history and the signals and updates of its "
-                        + "later runs have more than \(ResetPieces.byteCountMax) bytes. Reset a later run")
+        service.runs.find(execution, in: service.namespace, for: call) { [self] run in
+            if service.engine.rules.readsStore, isBase {
+                guard let next = run.continuedRunID else { return finish() }
+                reset.request.workflowExecution = run.execution
+                return collect(.init(workflowID: run.request.workflowID, runID: next), isBase: false)
             }
-            guard service.runs.resetByteCount <= ResetPieces.byteCountMax else {
-                return ExecutionRejection.tooManyResets.fail(call)
+            guard service.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
+                reset.nextRunID = run.state.runID
+                return propose(upTo: run.execution)
             }
-            guard let next = run.continuedRunID else { return propose(upTo: nil) }
-            collect(.init(workflowID: run.request.workflowID, runID: next))
+            service.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
         }
     }
 
-    /// - Parameter remembered: the next run of the chain. The machine may forget it while the pieces are on their way.
+    private func add(_ run: Execution, isBase: Bool) {
+        let forgotten = isBase ? ForgottenRun(base: run) : ForgottenRun(successor: run, for: reset.request)
+        reset.forgotten.append(forgotten)
+        // The rest of its encoding takes less than 32 bytes.
+        byteCount += forgotten.state.count + forgotten.history.count + 32
+        guard byteCount <= ResetPieces.byteCountMax else {
+            return call.fail(
+                .failedPrecondition,
+                "workflow '\(run.request.workflowID)' cannot be reset: its history and the signals and updates of its "
+                    + "later runs have more than \(ResetPieces.byteCountMax) bytes. Reset a later run")
+        }
+        guard service.runs.resetByteCount <= ResetPieces.byteCountMax else {
+            return ExecutionRejection.tooManyResets.fail(call)
+        }
+        guard let next = run.continuedRunID else { return propose(upTo: nil) }
+        // On a later turn: a long chain that is all in memory would exhaust the stack.
+        let following = Temporal.WorkflowExecution(workflowID: run.request.workflowID, runID: next)
+        _ = service.node.clock.schedule(after: 0) { [self] in collect(following, isBase: false) }
+    }
+
+    /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
     private func propose(upTo remembered: Temporal.WorkflowExecution?) {
         let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
         guard bytes.count > pieceByteCount else { return finish() }
         reset.forgotten = []
         // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
-        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
+        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered, isBase: false) }
     }
 
     /// One after the other: proposals that are repeated for a new leader may change their order.
@@ -73,7 +87,7 @@ final class ResetProposal {
     }
 
     private func finish() {
-        service.workflows.execute(.reset(reset), for: call) { result in
+        service.workflows.execute(.reset(reset), in: service.namespace, for: call) { result in
             guard case .started(_, let runID, _, _) = result else { return nil }
             return Temporal.ResetWorkflowExecutionResponse(runID: runID)
         }

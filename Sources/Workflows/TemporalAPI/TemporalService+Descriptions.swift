@@ -6,7 +6,7 @@ extension TemporalService {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
-            runs.find(request.execution, for: call) { call.respond($0.description) }
+            runs.find(request.execution, in: namespace, for: call) { call.respond($0.description) }
         }
     }
 }
@@ -24,7 +24,7 @@ extension Execution {
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
             taskQueue: request.taskQueue?.name ?? "",
-            historySizeBytes: isRunning ? Int64(history.bytes.count) : state.historyByteCount,
+            historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
             executionDuration: isRunning
                 ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority)

@@ -17,8 +17,7 @@ extension TemporalService {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
             find(request.execution, request.nextPageToken, call) { run, first in
-                if let answer = page(request, run, first, call) { return call.respond(answer) }
-                wait(for: run, first, request, call)
+                if !answer(request, run, first, call) { wait(for: run, first, request, call) }
             }
         }
     }
@@ -28,7 +27,7 @@ extension TemporalService {
         _ execution: Temporal.WorkflowExecution?, _ token: [UInt8],
         _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
     ) {
-        guard !token.isEmpty else { return runs.find(execution, for: call) { body($0, 1) } }
+        guard !token.isEmpty else { return runs.find(execution, in: namespace, for: call) { body($0, 1) } }
         guard let position = try? HistoryPosition(decoding: token) else {
             return call.fail(.invalidArgument, "next_page_token is not one that this cluster gave")
         }
@@ -43,7 +42,22 @@ extension TemporalService {
             }
             body(run, position.nextEventID)
         }
-        runs.find(.index(position.run), for: call, resume)
+        runs.find(.index(position.run), in: namespace, for: call, resume)
+    }
+
+    /// False: there is nothing yet, and the reader waits.
+    private func answer(
+        _ request: Temporal.GetWorkflowExecutionHistoryRequest, _ run: Execution, _ first: Int64,
+        _ call: any ServiceCall
+    ) -> Bool {
+        // A first page of only the one event that stays in memory would cost the reader a further call.
+        let first = max(1, first)
+        guard request.historyEventFilterType == .closeEvent || run.history.has(first) && run.history.has(first + 1)
+        else {
+            runs.withEvents(of: run, from: first, for: call) { page(request, run, first, call).map(call.respond) }
+            return true
+        }
+        return page(request, run, first, call).map(call.respond) != nil
     }
 
     /// Nil: there is nothing yet, and the reader waits.
@@ -81,11 +95,7 @@ extension TemporalService {
         runs.wait(
             for: run, followsChanges: request.historyEventFilterType != .closeEvent, call,
             timeout: (min(Self.longPoll, left / 4 * 3), giveEmptyPage)
-        ) { run, _ in
-            guard let answer = page(request, run, first, call) else { return false }
-            call.respond(answer)
-            return true
-        }
+        ) { run, _ in answer(request, run, first, call) }
     }
 
     func getWorkflowExecutionHistoryReverse(
@@ -96,10 +106,14 @@ extension TemporalService {
             find(request.execution, request.nextPageToken, call) { run, position in
                 let count = run.lastingEventCount
                 let last = request.nextPageToken.isEmpty ? count : min(max(position, 0), count)
-                let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
-                call.respond(
-                    Temporal.GetWorkflowExecutionHistoryReverseResponse(
-                        history: events, nextPageToken: next > 0 ? run.position(next) : []))
+                func respond() {
+                    let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
+                    call.respond(
+                        Temporal.GetWorkflowExecutionHistoryReverseResponse(
+                            history: events, nextPageToken: next > 0 ? run.position(next) : []))
+                }
+                guard !run.history.isWhole else { return respond() }
+                runs.withEvents(of: run, from: last, isBackwards: true, for: call, respond)
             }
         }
     }
@@ -117,7 +131,7 @@ extension Execution {
         let first = max(1, last - (countMax > 0 ? countMax : 256) + 1)
         var events: [UInt8] = []
         var next = last
-        while next >= first {
+        while next >= first, history.has(next) {
             let event = next > history.count ? page(from: next).events[...] : history.slice(from: next, through: next)
             if !events.isEmpty, events.count + event.count > Self.pageByteCountMax { break }
             events.append(contentsOf: event)

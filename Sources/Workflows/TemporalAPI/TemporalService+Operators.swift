@@ -14,19 +14,19 @@ extension TemporalService {
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {
-        workflows.execute(.pauseActivity(.init(request: request)), for: call) { _ in
+        workflows.execute(.pauseActivity(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.PauseActivityExecutionResponse()
         }
     }
 
     func unpauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityExecutionRequest) {
-        workflows.execute(.unpauseActivity(.init(request: request)), for: call) { _ in
+        workflows.execute(.unpauseActivity(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.UnpauseActivityExecutionResponse()
         }
     }
 
     func resetActivityExecution(_ call: any ServiceCall, _ request: Temporal.ResetActivityExecutionRequest) {
-        workflows.execute(.resetActivity(.init(request: request)), for: call) { _ in
+        workflows.execute(.resetActivity(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.ResetActivityExecutionResponse()
         }
     }
@@ -36,7 +36,7 @@ extension TemporalService {
     ) {
         var request = request
         request.activityOptions?.shortenDurations()
-        workflows.execute(.activityOptions(.init(request: request)), for: call) { result in
+        workflows.execute(.activityOptions(.init(request: request)), in: namespace, for: call) { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityExecutionOptionsResponse(activityOptions: options)
         }
@@ -133,12 +133,12 @@ extension TemporalService {
     ) {
         guard call.accept(execution) else { return }
         workflows.read(for: call) { _ in
-            runs.find(execution, for: call) { run in
+            runs.find(execution, in: namespace, for: call) { run in
                 let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
                 guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
                 // The log keeps their order: when the last one is done, all are.
-                for id in ids.dropLast() { dispatcher.propose(command(run.execution, id)) { _ in } }
-                workflows.execute(command(run.execution, last), for: call, response: response)
+                for id in ids.dropLast() { dispatcher.propose(command(run.execution, id), in: namespace) { _ in } }
+                workflows.execute(command(run.execution, last), in: namespace, for: call, response: response)
             }
         }
     }

@@ -19,14 +19,18 @@ extension TemporalService {
     }
 
     /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.
-    func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8]) {
+    func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8], _ router: Router) {
         let request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
+        guard router.allows(call, in: request.namespace) else { return call.fail(refusal.status) }
+        let service = Self(workflows: workflows, namespace: request.namespaceName)
         let call = RefusedCall(call, refusal.status)
         guard let token = try? TaskToken(decoding: request.taskToken) else { return call.fail(refusal.status) }
-        workflows.read(for: call) { machine in
-            // A worker that does the same again is left to its timeout, which grows.
-            guard machine.run(token.run)?.state.workflowTask?.attempt == 1 else { return call.fail(refusal.status) }
-            respondWorkflowTaskFailed(call, request)
+        workflows.read(for: call) { _ in
+            runs.find(.index(token.run), in: service.namespace, for: call) { run in
+                // A worker that does the same again is left to its timeout, which grows.
+                guard run.state.workflowTask?.attempt == 1 else { return call.fail(refusal.status) }
+                service.respondWorkflowTaskFailed(call, request)
+            }
         }
     }
 }

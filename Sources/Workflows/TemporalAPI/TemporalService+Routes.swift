@@ -1,3 +1,4 @@
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -5,44 +6,45 @@ import RaftoralTransport
 // Which function answers each call. proto/methods.toml has the roles and the other columns.
 extension TemporalService {
     func register(on router: Router) {
-        router.serve(getSystemInfo)
-        router.serve(getClusterInfo)
-        router.serve(describeNamespace)
-        router.serve(listNamespaces)
-        router.serve(startWorkflowExecution)
-        router.serve(signalWithStartWorkflowExecution)
-        router.serve(getWorkflowExecutionHistory)
-        router.serve(getWorkflowExecutionHistoryReverse)
-        router.serve(respondWorkflowTaskFailed)
-        router.serve(recordActivityTaskHeartbeat)
-        router.serve(recordActivityTaskHeartbeatById)
-        router.serve(respondActivityTaskCompleted)
-        router.serve(respondActivityTaskCompletedById)
-        router.serve(respondActivityTaskFailed)
-        router.serve(respondActivityTaskFailedById)
-        router.serve(respondActivityTaskCanceled)
-        router.serve(respondActivityTaskCanceledById)
-        router.serve(requestCancelWorkflowExecution)
-        router.serve(signalWorkflowExecution)
-        router.serve(terminateWorkflowExecution)
-        router.serve(respondQueryTaskCompleted)
-        router.serve(resetStickyTaskQueue)
-        router.serve(queryWorkflow)
-        router.serve(describeWorkflowExecution)
-        router.serve(describeTaskQueue)
-        router.serve(updateWorkflowExecution)
-        router.serve(pollWorkflowExecutionUpdate)
-        router.serve(executeMultiOperation)
-        router.serve(resetWorkflowExecution)
-        router.serve(pauseActivityExecution)
-        router.serve(unpauseActivityExecution)
-        router.serve(resetActivityExecution)
-        router.serve(updateActivityExecutionOptions)
-        router.serve(pauseActivity)
-        router.serve(unpauseActivity)
-        router.serve(resetActivity)
-        router.serve(updateActivityOptions)
-        router.serve(respondWorkflowTaskCompleted).refuse = failWorkflowTask
+        serve(Self.getSystemInfo, on: router)
+        serve(Self.getClusterInfo, on: router)
+        serve(Self.startWorkflowExecution, on: router)
+        serve(Self.signalWithStartWorkflowExecution, on: router)
+        serve(Self.getWorkflowExecutionHistory, on: router)
+        serve(Self.getWorkflowExecutionHistoryReverse, on: router)
+        serve(Self.respondWorkflowTaskFailed, on: router)
+        serve(Self.recordActivityTaskHeartbeat, on: router)
+        serve(Self.recordActivityTaskHeartbeatById, on: router)
+        serve(Self.respondActivityTaskCompleted, on: router)
+        serve(Self.respondActivityTaskCompletedById, on: router)
+        serve(Self.respondActivityTaskFailed, on: router)
+        serve(Self.respondActivityTaskFailedById, on: router)
+        serve(Self.respondActivityTaskCanceled, on: router)
+        serve(Self.respondActivityTaskCanceledById, on: router)
+        serve(Self.requestCancelWorkflowExecution, on: router)
+        serve(Self.signalWorkflowExecution, on: router)
+        serve(Self.terminateWorkflowExecution, on: router)
+        serve(Self.deleteWorkflowExecution, on: router)
+        serve(Self.respondQueryTaskCompleted, on: router)
+        serve(Self.resetStickyTaskQueue, on: router)
+        serve(Self.queryWorkflow, on: router)
+        serve(Self.describeWorkflowExecution, on: router)
+        serve(Self.describeTaskQueue, on: router)
+        serve(Self.updateWorkflowExecution, on: router)
+        serve(Self.pollWorkflowExecutionUpdate, on: router)
+        serve(Self.executeMultiOperation, on: router)
+        serve(Self.resetWorkflowExecution, on: router)
+        serve(Self.pauseActivityExecution, on: router)
+        serve(Self.unpauseActivityExecution, on: router)
+        serve(Self.resetActivityExecution, on: router)
+        serve(Self.updateActivityExecutionOptions, on: router)
+        serve(Self.pauseActivity, on: router)
+        serve(Self.unpauseActivity, on: router)
+        serve(Self.resetActivity, on: router)
+        serve(Self.updateActivityOptions, on: router)
+        serve(Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
+            failWorkflowTask($0, $1, completion: $2, router)
+        }
         registerPolls(on: router)
         for call in PublicCall.all {
             guard let feature = call.missingFeature else { continue }
@@ -51,21 +53,31 @@ extension TemporalService {
         }
     }
 
+    /// Each call gets a service for its namespace.
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    private func serve<Request: MethodRequest>(
+        _ handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
+    ) -> Route<Request> {
+        router.serve { [workflows] call, request in
+            handler(Self(workflows: workflows, namespace: request.namespaceName))(call, request)
+        }
+    }
+
     /// Every node that a poll passes ends it if its worker has shut down there.
     private func registerPolls(on router: Router) {
-        let workflowPolls = router.serve(pollWorkflowTaskQueue)
+        let workflowPolls = serve(Self.pollWorkflowTaskQueue, on: router)
         workflowPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
         workflowPolls.refuse = refusePoll
         workflowPolls.abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
         }
-        let activityPolls = router.serve(pollActivityTaskQueue)
+        let activityPolls = serve(Self.pollActivityTaskQueue, on: router)
         activityPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
         activityPolls.refuse = refusePoll
         activityPolls.abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
-        router.serve(shutdownWorker).screen = { _, request in
+        serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, now: node.clock.now)
             return true
         }

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
 
 // What operators and autoscalers learn about a task queue.
@@ -14,8 +15,27 @@ extension TemporalService {
                 "Raftoral has no worker versioning yet, so a task queue has no build ids: see docs/temporal/temporal.md"
             )
         }
-        guard request.apiMode == .enhanced else {
-            let queue = QueueDescription(name, request.taskQueueType, dispatcher)
+        let types =
+            request.apiMode != .enhanced
+            ? [request.taskQueueType]
+            : request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
+        var queues = types.prefix(8).map { QueueDescription(name, in: namespaceNumber, $0, dispatcher) }
+        let unread = queues.map { $0.isInMemory ? nil : $0.queue.key }
+        guard unread.contains(where: { $0 != nil }) else { return describe(queues, call, request) }
+        runs.scan(for: call) { database throws(StorageError) in
+            try unread.map { key throws(StorageError) in
+                try key.map { key throws(StorageError) in try StoredTask.backlog(of: key, in: database) }
+            }
+        } completion: { backlogs in
+            for (place, backlog) in backlogs.enumerated() { if let backlog { queues[place].backlog = backlog } }
+            describe(queues, call, request)
+        }
+    }
+
+    private func describe(
+        _ queues: [QueueDescription], _ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest
+    ) {
+        if request.apiMode != .enhanced, let queue = queues.first {
             return call.respond(
                 Temporal.DescribeTaskQueueResponse(
                     pollers: queue.pollers, stats: queue.stats,
@@ -28,9 +48,8 @@ extension TemporalService {
         // All workers are without a version, and new workflows reach them.
         var version = Temporal.TaskQueueVersionInfo(
             taskReachability: request.reportTaskReachability ? .reachable : .unspecified)
-        for type in request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes.prefix(8) {
-            let queue = QueueDescription(name, type, dispatcher)
-            version.typesInfo[type.rawValue] = Temporal.TaskQueueTypeInfo(
+        for queue in queues {
+            version.typesInfo[queue.type.rawValue] = Temporal.TaskQueueTypeInfo(
                 pollers: request.reportPollers ? queue.pollers : [], stats: request.reportStats ? queue.stats : nil)
         }
         call.respond(Temporal.DescribeTaskQueueResponse(versionsInfo: ["": version]))
@@ -38,17 +57,20 @@ extension TemporalService {
 }
 
 private struct QueueDescription {
-    private let queue: TaskQueue
+    let type: Temporal.TaskQueueType
+    let queue: TaskQueue
+    var backlog: Backlog
+    /// False: the store has to count the tasks.
+    let isInMemory: Bool
     private let now: Nanoseconds
     /// By the cluster's time.
     private let milliseconds: Int64
 
-    /// Of tasks without a priority.
-    private static let defaultPriorityKey: Int32 = 3
-
-    init(_ name: String, _ type: Temporal.TaskQueueType, _ dispatcher: TaskDispatcher) {
-        let key = TaskQueueKey(name: name, kind: type == .activity ? .activity : .workflow)
-        queue = (type == .nexus ? nil : dispatcher.queues[key]) ?? TaskQueue(key)
+    init(_ name: String, in namespace: Namespace.Number, _ type: Temporal.TaskQueueType, _ dispatcher: TaskDispatcher) {
+        let key = TaskQueueKey(namespace, name: name, kind: type == .activity ? .activity : .workflow)
+        let known = type == .nexus ? TaskQueue(key) : dispatcher.queues[key]
+        (self.type, queue) = (type, known ?? TaskQueue(key))
+        (backlog, isInMemory) = (queue.backlog, known.map { $0.unread == nil } ?? dispatcher.knowsAllQueues)
         now = dispatcher.now
         milliseconds = dispatcher.group.milliseconds
         queue.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory))
@@ -69,31 +91,23 @@ private struct QueueDescription {
     }
 
     var status: Temporal.TaskQueueStatus {
-        .init(backlogCountHint: Int64(queue.taskCount), ratePerSecond: ratePerSecond, taskIDBlock: .init())
+        .init(backlogCountHint: backlog.all.count, ratePerSecond: ratePerSecond, taskIDBlock: .init())
     }
 
     var stats: Temporal.TaskQueueStats {
         .init(
-            approximateBacklogCount: Int64(queue.taskCount), approximateBacklogAge: age(of: queue.first),
+            approximateBacklogCount: backlog.all.count, approximateBacklogAge: age(of: backlog.all),
             tasksAddRate: queue.added.perSecond(now: now), tasksDispatchRate: queue.dispatched.perSecond(now: now))
     }
 
-    /// The counts are exact. A key that is not among the first 1,000 tasks gets the age of the last of these.
     var statsByPriority: [Int32: Temporal.TaskQueueStats] {
-        var counts = Dictionary(
-            uniqueKeysWithValues: queue.priorityCounts.ordered { $0.key < $1.key }.prefix(100).map { $0 })
-        counts[Self.defaultPriorityKey, default: 0] += queue.taskCount - queue.priorityCounts.values.reduce(0, +)
-        guard counts.count > 1 else { return [Self.defaultPriorityKey: stats] }
-        let oldest = queue.oldest(1_000)
-        return counts.reduce(into: [:]) { all, one in
-            let first = oldest.first { ($0.priorityKey == 0 ? Self.defaultPriorityKey : $0.priorityKey) == one.key }
-            all[one.key] = .init(
-                approximateBacklogCount: Int64(one.value),
-                approximateBacklogAge: age(of: one.value == 0 ? nil : first ?? oldest.last))
+        guard backlog.byPriority.count > 1 else { return [Backlog.defaultPriorityKey: stats] }
+        return backlog.byPriority.mapValues {
+            .init(approximateBacklogCount: $0.count, approximateBacklogAge: age(of: $0))
         }
     }
 
-    private func age(of entry: TaskQueue.Entry?) -> Temporal.Duration {
-        Temporal.Duration(milliseconds: entry.map { max(0, milliseconds - $0.dueMilliseconds) } ?? 0)
+    private func age(of tasks: Backlog.Part) -> Temporal.Duration {
+        Temporal.Duration(milliseconds: tasks.count == 0 ? 0 : max(0, milliseconds - tasks.oldestMilliseconds))
     }
 }

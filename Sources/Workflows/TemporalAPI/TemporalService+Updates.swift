@@ -30,7 +30,7 @@ extension TemporalService {
 
     private func update(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
         let updateID = request.updateID
-        dispatcher.propose(.update(.init(request: request))) { result in
+        dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
             awaitUpdate(updateID, of: run, until: request.wantedStage, call) { run, stage, outcome in
                 run.response(to: request, stage, outcome, engine.rules)
@@ -48,7 +48,7 @@ extension TemporalService {
             return call.fail(.invalidArgument, "UpdateRef is not set on request.")
         }
         workflows.read(for: call) { _ in
-            runs.find(request.updateRef?.workflowExecution, for: call) { run in
+            runs.find(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
                 let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
                 awaitUpdate(
                     updateID, of: run, until: wanted == .unspecified ? .admitted : wanted,
@@ -70,7 +70,7 @@ extension TemporalService {
         _ answer: @escaping (UpdateOutcome) -> any WireMessage
     ) {
         let updateID = request.updateID
-        dispatcher.propose(.update(.init(request: request))) { result in
+        dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
             awaitUpdate(updateID, of: run, until: .completed, within: nil, call) { _, _, outcome in
                 answer(UpdateOutcome(outcome))
@@ -86,8 +86,7 @@ extension TemporalService {
         _ updateID: String, of index: LogIndex, until wanted: Stage, within duration: Nanoseconds? = Self.longPoll,
         mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
     ) {
-        // A full cluster evicts a run as soon as it has ended.
-        runs.find(.index(index), for: call) { run in
+        runs.find(.index(index), in: namespace, for: call) { run in
             awaitUpdate(
                 updateID, of: run, until: wanted, within: duration, mayStart: mayStart, call, response, again: again)
         }
@@ -108,6 +107,11 @@ extension TemporalService {
                     return true
                 }
                 call.respond(response(run, .completed, Temporal.Outcome(value: .failure(failure)).encoded()).encoded())
+                return true
+            }
+            let eventID = run.outcomeEventID(ofUpdate: updateID, engine.rules)
+            guard run.history.has(eventID) else {
+                runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(run, nil) }
                 return true
             }
             switch run.stage(ofUpdate: updateID, engine.rules) {
@@ -132,8 +136,8 @@ extension TemporalService {
 
     /// Whether another run of its chain has followed it.
     private func isContinued(_ run: Execution) -> Bool {
-        let newest = engine.run(workflowID: run.request.workflowID)
-        return newest !== run && newest?.state.firstRunID == run.state.firstRunID
+        let newest = engine.run(workflowID: run.request.workflowID, in: run.state.namespace)
+        return newest?.id != run.id && newest?.state.firstRunID == run.state.firstRunID
     }
 
     // MARK: - A start with an update
@@ -142,10 +146,10 @@ extension TemporalService {
         guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
             case .updateWorkflow(let update)? = request.operations[1].operation
         else { return call.fail(.invalidArgument, "Operations have to be [Start, Update].") }
-        if let reason = start.problemBesideUpdate(in: request.namespace) {
+        if let reason = start.problemBesideUpdate(in: namespace) {
             return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: true)
         }
-        if let reason = update.problem(beside: start, in: request.namespace) {
+        if let reason = update.problem(beside: start, in: namespace) {
             return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
         }
         startAndUpdate(call, prepared(start), prepared(update))
@@ -171,7 +175,7 @@ extension TemporalService {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: isNew ? .running : run.state.status,
-                    firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run))
+                    firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run, in: namespace))
                 return Temporal.ExecuteMultiOperationResponse(responses: [
                     .init(response: .startWorkflow(started)),
                     .init(response: .updateWorkflow(run.response(to: update, stage, outcome, engine.rules))),
@@ -194,7 +198,8 @@ extension Execution {
             stage: stage,
             link: isRejected
                 ? link(reason: "Update rejected")
-                : execution.link(toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted))
+                : execution.link(
+                    toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespace))
     }
 }
 
@@ -215,7 +220,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
     }
 
     fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {
-        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+        if !namespace.isEmpty, namespace != outer {
             return "Operation namespace did not match request's namespace."
         }
         if !firstExecutionRunID.isEmpty { return "FirstExecutionRunId is not allowed." }
@@ -229,7 +234,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
 
 extension Temporal.StartWorkflowExecutionRequest {
     fileprivate func problemBesideUpdate(in outer: String) -> String? {
-        if !namespace.isEmpty, !outer.isEmpty, namespace != outer {
+        if !namespace.isEmpty, namespace != outer {
             return "Operation namespace did not match request's namespace."
         }
         if !cronSchedule.isEmpty { return "CronSchedule is not allowed." }

@@ -10,14 +10,14 @@ extension TemporalService {
         let name = request.taskQueue?.name ?? ""
         dispatcher.poll(
             Poller(
-                call: call, key: TaskQueueKey(name: name, kind: .workflow), identity: request.identity,
+                call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .workflow), identity: request.identity,
                 workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky))
     }
 
     func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
         let name = request.taskQueue?.name ?? ""
         let poller = Poller(
-            call: call, key: TaskQueueKey(name: name, kind: .activity), identity: request.identity,
+            call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .activity), identity: request.identity,
             workerKey: request.workerInstanceKey, isSticky: false)
         dispatcher.poll(poller, ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
     }
@@ -36,18 +36,22 @@ extension TemporalService {
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
         guard call.accept(request.execution) else { return }
-        workflows.execute(.resetStickyQueue(.init(execution: request.execution)), for: call) { _ in
+        workflows.execute(.resetStickyQueue(.init(execution: request.execution)), in: namespace, for: call) { _ in
             Temporal.ResetStickyTaskQueueResponse()
         }
     }
 
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
-        dispatcher.workers.recordLast(request.workerHeartbeat, now: dispatcher.now)
-        let sticky = TaskQueueKey(name: request.stickyTaskQueue, kind: .workflow)
+        dispatcher.workers.recordLast(request.workerHeartbeat, in: namespaceNumber, now: dispatcher.now)
+        let sticky = TaskQueueKey(namespaceNumber, name: request.stickyTaskQueue, kind: .workflow)
         let types = request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
         var keys = [sticky]
-        if types.contains(.workflow) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .workflow)) }
-        if types.contains(.activity) { keys.append(TaskQueueKey(name: request.taskQueue, kind: .activity)) }
+        if types.contains(.workflow) {
+            keys.append(TaskQueueKey(namespaceNumber, name: request.taskQueue, kind: .workflow))
+        }
+        if types.contains(.activity) {
+            keys.append(TaskQueueKey(namespaceNumber, name: request.taskQueue, kind: .activity))
+        }
         dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
         dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
@@ -69,10 +73,9 @@ extension TemporalService {
         completion.taskToken = []
         completion.namespace = ""
         for place in completion.commands.indices { completion.commands[place].shortenDurations() }
-        clearNamespaceAliases(in: &completion.commands)
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
-        workflows.execute(.completeWorkflowTask(command), for: call) { result in
+        workflows.execute(.completeWorkflowTask(command), in: namespace, for: call) { result in
             guard case .completed(let next, let activities, let resetEventID) = result else { return nil }
             let run = engine.run(token.run)
             // They are handed out already: a worker that has gone gives them back.
@@ -94,7 +97,7 @@ extension TemporalService {
         guard let token = token(request.taskToken, call) else { return }
         var failure = request
         failure.taskToken = []
-        workflows.execute(.failWorkflowTask(.init(token: token, request: failure)), for: call) { _ in
+        workflows.execute(.failWorkflowTask(.init(token: token, request: failure)), in: namespace, for: call) { _ in
             Temporal.RespondWorkflowTaskFailedResponse()
         }
     }
@@ -119,7 +122,7 @@ extension TemporalService {
         guard let token = token(request.taskToken, call) else { return }
         let heartbeat = ExecutionCommand.Heartbeat(
             target: ActivityTarget(token: token), details: request.details, identity: request.identity)
-        workflows.execute(.heartbeat(heartbeat), for: call) { result in
+        workflows.execute(.heartbeat(heartbeat), in: namespace, for: call) { result in
             guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
             return Temporal.RecordActivityTaskHeartbeatResponse(
                 cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
@@ -132,7 +135,7 @@ extension TemporalService {
         let target = ActivityTarget(
             workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
         let heartbeat = ExecutionCommand.Heartbeat(target: target, details: request.details, identity: request.identity)
-        workflows.execute(.heartbeat(heartbeat), for: call) { result in
+        workflows.execute(.heartbeat(heartbeat), in: namespace, for: call) { result in
             guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
             return Temporal.RecordActivityTaskHeartbeatByIdResponse(
                 cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
@@ -146,7 +149,9 @@ extension TemporalService {
         let end = ExecutionCommand.EndActivity(
             target: ActivityTarget(token: token), identity: request.identity, outcome: .completed,
             content: request.result)
-        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCompletedResponse() }
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
+            Temporal.RespondActivityTaskCompletedResponse()
+        }
     }
 
     func respondActivityTaskCompletedById(
@@ -156,7 +161,9 @@ extension TemporalService {
             workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
         let end = ExecutionCommand.EndActivity(
             target: target, identity: request.identity, outcome: .completed, content: request.result)
-        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCompletedByIdResponse() }
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
+            Temporal.RespondActivityTaskCompletedByIdResponse()
+        }
     }
 
     func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
@@ -165,7 +172,7 @@ extension TemporalService {
             target: ActivityTarget(token: token), identity: request.identity, outcome: .failed,
             content: request.failure,
             heartbeatDetails: request.lastHeartbeatDetails)
-        workflows.execute(.endActivity(end), for: call) { _ in
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
             Temporal.RespondActivityTaskFailedResponse(failures: end.replacedFailures)
         }
     }
@@ -178,7 +185,7 @@ extension TemporalService {
         let end = ExecutionCommand.EndActivity(
             target: target, identity: request.identity, outcome: .failed, content: request.failure,
             heartbeatDetails: request.lastHeartbeatDetails)
-        workflows.execute(.endActivity(end), for: call) { _ in
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
             Temporal.RespondActivityTaskFailedByIdResponse(failures: end.replacedFailures)
         }
     }
@@ -190,7 +197,9 @@ extension TemporalService {
         let end = ExecutionCommand.EndActivity(
             target: ActivityTarget(token: token), identity: request.identity, outcome: .canceled,
             content: request.details)
-        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCanceledResponse() }
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
+            Temporal.RespondActivityTaskCanceledResponse()
+        }
     }
 
     func respondActivityTaskCanceledById(
@@ -200,7 +209,9 @@ extension TemporalService {
             workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
         let end = ExecutionCommand.EndActivity(
             target: target, identity: request.identity, outcome: .canceled, content: request.details)
-        workflows.execute(.endActivity(end), for: call) { _ in Temporal.RespondActivityTaskCanceledByIdResponse() }
+        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
+            Temporal.RespondActivityTaskCanceledByIdResponse()
+        }
     }
 }
 

@@ -13,7 +13,11 @@ import RaftoralTemporalMessages
 /// the namespace, and has brought the calls that need the leader to it.
 struct TemporalService {
     let workflows: Workflows
+    /// That the call names.
+    var namespace = defaultNamespace
 
+    /// One that no run has, if the namespace has just been deleted.
+    var namespaceNumber: Namespace.Number { engine.namespaces[namespace]?.number ?? .max }
     var node: NodeContext { workflows.node }
     var engine: ExecutionMachine { workflows.engine }
     var runs: Runs { workflows.runs }
@@ -31,7 +35,7 @@ struct TemporalService {
                 runID: runID,
                 eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
                 started: isNew, status: run?.state.status ?? .unspecified,
-                firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run))
+                firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run, in: namespace))
         }
     }
 
@@ -52,7 +56,7 @@ struct TemporalService {
                 runID: runID, started: isNew,
                 firstExecutionRunID: engine.run(index)?.state.firstRunID ?? runID,
                 signalLink: Temporal.WorkflowExecution(workflowID: request.workflowID, runID: runID)
-                    .link(toRequest: request.requestID, .workflowExecutionSignaled))
+                    .link(toRequest: request.requestID, .workflowExecutionSignaled, in: namespace))
         }
     }
 
@@ -63,22 +67,23 @@ struct TemporalService {
         propose(start, for: call) { call.respond(to: $0, with: response) }
     }
 
-    /// Proposes the start. If earlier runs decide about it, the command tells the engine about an evicted one.
+    /// Proposes the start. Below protocol level 7 the command tells the engine about an earlier run that it has forgotten.
     func propose(
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
-        guard engine.needsFormerRun(start) else { return propose(start, orAgainFor: call, completion) }
-        runs.formerRun(id, for: start) { result in
+        guard engine.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
+            return propose(start, orAgainFor: call, completion)
+        }
+        runs.formerRun(id) { result in
             switch result {
             case .success(let former):
                 var start = start
                 start.former = former
                 propose(start, orAgainFor: call, completion)
-            case .failure(let error):
-                call.fail(.unavailable, "earlier runs of the workflow cannot be looked up: \(error)")
+            case .failure(let status): call.fail(status)
             }
         }
     }
@@ -87,7 +92,7 @@ struct TemporalService {
         _ start: ExecutionCommand.Start, orAgainFor call: any ServiceCall,
         _ completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        dispatcher.propose(.start(start)) { result in
+        dispatcher.propose(.start(start), in: namespace) { result in
             // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
             if case .success(.refused(.outdated)) = result, !call.isCancelled {
                 return propose(start, for: call, completion: completion)
@@ -115,13 +120,13 @@ struct TemporalService {
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         guard call.accept(unless: Validation.signal(request)) else { return }
-        workflows.execute(.signal(.init(request: request)), for: call) { _ in
+        workflows.execute(.signal(.init(request: request)), in: namespace, for: call) { _ in
             var execution = request.workflowExecution ?? .init()
             if execution.runID.isEmpty {
-                execution.runID = engine.run(workflowID: execution.workflowID)?.state.runID ?? ""
+                execution.runID = engine.run(workflowID: execution.workflowID, in: namespaceNumber)?.state.runID ?? ""
             }
             return Temporal.SignalWorkflowExecutionResponse(
-                link: execution.link(toRequest: request.requestID, .workflowExecutionSignaled))
+                link: execution.link(toRequest: request.requestID, .workflowExecutionSignaled, in: namespace))
         }
     }
 
@@ -129,7 +134,7 @@ struct TemporalService {
         _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
     ) {
         guard call.accept(request.workflowExecution) else { return }
-        workflows.execute(.cancel(.init(request: request)), for: call) { _ in
+        workflows.execute(.cancel(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.RequestCancelWorkflowExecutionResponse()
         }
     }
@@ -138,8 +143,15 @@ struct TemporalService {
         guard call.accept(request.workflowExecution) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
-        workflows.execute(.terminate(.init(request: request)), for: call) { _ in
+        workflows.execute(.terminate(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.TerminateWorkflowExecutionResponse()
+        }
+    }
+
+    func deleteWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DeleteWorkflowExecutionRequest) {
+        guard call.accept(request.workflowExecution) else { return }
+        workflows.execute(.delete(.init(execution: request.workflowExecution)), in: namespace, for: call) { _ in
+            Temporal.DeleteWorkflowExecutionResponse()
         }
     }
 
@@ -154,7 +166,7 @@ struct TemporalService {
             return
         }
         workflows.read(for: call) { _ in
-            runs.find(request.execution, for: call) { run in
+            runs.find(request.execution, in: namespace, for: call) { run in
                 if run.isRejected(by: request.queryRejectCondition) {
                     return call.respond(
                         Temporal.QueryWorkflowResponse(
@@ -191,10 +203,10 @@ extension Execution {
 
 extension Temporal.StartWorkflowExecutionRequest {
     /// To what this request has left in the run.
-    func link(to runID: String, _ run: Execution?) -> Temporal.Link {
+    func link(to runID: String, _ run: Execution?, in namespace: String) -> Temporal.Link {
         let execution = Temporal.WorkflowExecution(workflowID: workflowID, runID: runID)
-        guard run?.hasAttached(requestID) == true else { return execution.startLink }
-        return execution.link(toRequest: requestID, .workflowExecutionOptionsUpdated)
+        guard run?.hasAttached(requestID) == true else { return execution.startLink(in: namespace) }
+        return execution.link(toRequest: requestID, .workflowExecutionOptionsUpdated, in: namespace)
     }
 }
 
@@ -228,5 +240,5 @@ extension ServiceCall {
 }
 
 extension NodeContext {
-    func makeRunID() -> String { UUIDText.make(milliseconds: clock.wallMilliseconds, &random) }
+    package func makeRunID() -> String { UUIDText.make(milliseconds: clock.wallMilliseconds, &random) }
 }

@@ -22,7 +22,7 @@ package enum SwiftRunRows {
         """
 
     /// - Parameter prefix: of the names of the tables `runs` and `records`.
-    package static func statements(_ run: WorkflowRun, isInMemory: Bool, prefix: String) -> [EngineTables.Statement] {
+    package static func statements(_ run: WorkflowRun, prefix: String) -> [EngineTables.Statement] {
         func columns(_ payload: Payload?) -> [StateValue] {
             payload.map { [.text($0.encoding), .bytes($0.data)] } ?? [.null, .null]
         }
@@ -43,7 +43,7 @@ package enum SwiftRunRows {
                 .text(run.requestID), .integer(run.startedMilliseconds), .number(run.owner.rawValue),
                 .number(run.ownerIncarnation.rawValue), .number(run.epoch.rawValue), .text(run.stalled),
                 .integer(run.endedMilliseconds), .number(run.endedIndex.rawValue),
-            ], columns(run.result), [.text(run.failure), .integer(isInMemory ? 1 : 0)])
+            ], columns(run.result), [.text(run.failure), .integer(1)])
         return [first]
             + run.records.map { record in
                 row(
@@ -89,19 +89,16 @@ package enum SwiftRunRows {
                 function_records.failure AS failure, attempt, pending, datetime(time_ms / 1000, 'unixepoch') AS time
                 FROM function_records JOIN function_runs USING (run);
             """)
-        var page: [EngineTables.Row] = []
-        repeat {
-            let last = StateValue.number(page.last?.index.rawValue ?? 0)
-            page = try EngineTables.runs(where: "run > ? ORDER BY run LIMIT 500", [last], in: database)
-            for row in page where (try? ExecutionState(stored: row.state))?.function != nil {
-                let run: WorkflowRun?
-                do {
-                    run = try Execution(row.decoded(withEventsIn: database), group: .firstWorkflows).wholeFunction
-                } catch let error as StorageError { throw error } catch { continue }
-                for row in run.map({ statements($0, isInMemory: true, prefix: "function_") }) ?? [] {
-                    try database.execute(row.sql, row.values)
-                }
+        let reader = RunReader(database, group: .firstWorkflows)
+        let isSwift = "queue = ? AND namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)"
+        for index in try reader.indexes(where: isSwift, [.text(Execution.functionQueue)]) {
+            let run: WorkflowRun?
+            do { run = try reader.run(index)?.wholeFunction } catch let error as StorageError { throw error } catch {
+                continue
             }
-        } while !page.isEmpty
+            for row in run.map({ statements($0, prefix: "function_") }) ?? [] {
+                try database.execute(row.sql, row.values)
+            }
+        }
     }
 }

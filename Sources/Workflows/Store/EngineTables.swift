@@ -3,14 +3,11 @@ import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
 
-/// The engine's state as rows of the state store, and back. docs/internals/disk-format.md describes the columns.
+/// The engine's state as rows of the state store, and back; `RunTables` has its runs. docs/internals/disk-format.md describes the columns.
 package struct EngineTables {
     package typealias Statement = (sql: String, values: [StateValue])
 
-    /// Of protocol level 7, which adds the table `engine`.
-    static let schemaVersion: Int64 = 5
-    /// From this version on, Swift runs are among the executions.
-    package static let convertedSchemaVersion: Int64 = 4
+    package static let schemaVersion: Int64 = 5
 
     static let tables = Tables(
         creation: """
@@ -19,26 +16,14 @@ package struct EngineTables {
             CREATE TABLE IF NOT EXISTS origins (node INTEGER PRIMARY KEY, window BLOB NOT NULL);
             CREATE TABLE IF NOT EXISTS requests (
                 up_to INTEGER PRIMARY KEY, newest_ms INTEGER NOT NULL, entries BLOB NOT NULL);
-            CREATE TABLE IF NOT EXISTS executions (
-                run INTEGER PRIMARY KEY, workflow_id TEXT NOT NULL, run_id TEXT NOT NULL, type TEXT NOT NULL,
-                status TEXT NOT NULL, started_ms INTEGER NOT NULL, closed_ms INTEGER NOT NULL, state BLOB NOT NULL,
-                remembered INTEGER NOT NULL);
-            CREATE INDEX IF NOT EXISTS executions_remembered ON executions (run) WHERE remembered = 1;
-            CREATE INDEX IF NOT EXISTS executions_forgotten ON executions (run) WHERE remembered = 0;
-            CREATE INDEX IF NOT EXISTS executions_by_workflow ON executions (workflow_id, run);
-            CREATE TABLE IF NOT EXISTS forgotten_executions (
-                only INTEGER PRIMARY KEY CHECK (only = 1), newest INTEGER NOT NULL);
-            CREATE TABLE IF NOT EXISTS execution_events (
-                run INTEGER NOT NULL, first_event INTEGER NOT NULL, events BLOB NOT NULL,
-                PRIMARY KEY (run, first_event)) WITHOUT ROWID;
             CREATE TABLE IF NOT EXISTS reset_pieces (
                 log_index INTEGER PRIMARY KEY, time_ms INTEGER NOT NULL, run_id TEXT NOT NULL, content BLOB NOT NULL);
             CREATE TABLE IF NOT EXISTS engine (only INTEGER PRIMARY KEY CHECK (only = 1), state BLOB NOT NULL);
+            CREATE TABLE IF NOT EXISTS namespaces (number INTEGER PRIMARY KEY, name TEXT, record BLOB);
             """,
         removal: """
-            DELETE FROM execution_events WHERE run IN (SELECT run FROM executions WHERE remembered = 1);
-            DELETE FROM executions WHERE remembered = 1; DELETE FROM forgotten_executions; DELETE FROM reset_pieces;
-            DELETE FROM variables; DELETE FROM requests; DELETE FROM origins; DELETE FROM engine;
+            DELETE FROM reset_pieces; DELETE FROM variables; DELETE FROM requests; DELETE FROM origins; DELETE FROM engine;
+            DELETE FROM namespaces WHERE record IS NOT NULL;
             """)
 
     /// The entries of the reset pieces that the store has. A piece never changes, so it is written once.
@@ -49,48 +34,30 @@ package struct EngineTables {
     // MARK: - Writing
 
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        // The lowest version that holds the state, so that the programs of the cluster's level can read it.
-        batch.schemaVersion = engine.storedState == nil ? Self.convertedSchemaVersion : Self.schemaVersion
+        batch.schemaVersion = Self.schemaVersion
         batch.blob = engine.storedSettings
-        if let state = engine.storedState {
-            batch.execute("INSERT OR REPLACE INTO engine VALUES (1, ?)", .bytes(state.encoded()))
-        }
+        let state = Self.statement(engine.storedState)
+        batch.execute(state.sql, state.values)
         for (node, window) in engine.proposals.stored {
             batch.execute("INSERT OR REPLACE INTO origins VALUES (?, ?)", .number(node.rawValue), .bytes(window))
         }
-        Self.fillRuns(&batch, from: engine)
+        var namespaces = engine.takeChangedNamespaces()
+        if batch.replacesMachine { namespaces += engine.namespaces.all.map { ($0.number, $0.record) } }
+        for row in namespaces.map(Self.statement) { batch.execute(row.sql, row.values) }
         Self.fill(&batch, from: engine.variables)
         fill(&batch, from: engine.resetPieces.all)
     }
 
-    private static func fillRuns(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        let changes = engine.takeChanges(isWhole: batch.replacesMachine)
-        for run in changes.changed {
-            for row in statements(run, isInMemory: true) { batch.execute(row.sql, row.values) }
-        }
-        for run in changes.forgotten {
-            batch.execute("UPDATE executions SET remembered = 0 WHERE run = ?", .number(run.rawValue))
-        }
-        guard engine.newestForgotten > 0 else { return }
-        batch.execute(
-            "INSERT OR REPLACE INTO forgotten_executions VALUES (1, ?)", .number(engine.newestForgotten.rawValue))
+    package static func statement(_ state: MachineState) -> Statement {
+        ("INSERT OR REPLACE INTO engine VALUES (1, ?)", [.bytes(state.encoded())])
     }
 
-    /// The columns before the state are for lookups and for people.
-    package static func statements(_ run: StoredExecution, isInMemory: Bool) -> [Statement] {
-        let (state, index) = (run.state, StateValue.number(run.index.rawValue))
-        let row: Statement = (
-            "INSERT OR REPLACE INTO executions VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            [
-                index, .text(state.request.workflowID), .text(state.runID),
-                .text(state.request.workflowType?.name ?? ""),
-                .text(state.status.name), .integer(state.startedMilliseconds), .integer(state.closedMilliseconds),
-                .bytes(state.encoded()), .integer(isInMemory ? 1 : 0),
-            ]
+    /// A deleted namespace keeps a row without a record until its runs are deleted.
+    package static func statement(namespace number: Namespace.Number, _ record: NamespaceRecord?) -> Statement {
+        (
+            "INSERT OR REPLACE INTO namespaces VALUES (?, ?, ?)",
+            [.integer(Int64(number))] + (record.map { [.text($0.name), .bytes($0.encoded())] } ?? [.null, .null])
         )
-        guard !run.events.isEmpty else { return [row] }
-        let events = [index, .integer(run.firstEventID), .bytes(run.events)]
-        return [row, ("INSERT OR REPLACE INTO execution_events VALUES (?, ?, ?)", events)]
     }
 
     private static func fill(_ batch: inout StateBatch, from variables: Variables) {
@@ -139,17 +106,19 @@ package struct EngineTables {
                     index: LogIndex(row.number(0)), timeMilliseconds: row.integer(1), runID: row.text(2),
                     content: row.bytes(3)))
         }
-        let newestEvicted = UInt64(bitPattern: try database.number("SELECT newest FROM forgotten_executions"))
-        let runs = try runs(where: "remembered = 1 ORDER BY run", in: database).map {
-            try $0.decoded(withEventsIn: database)
+        guard
+            let state = try database.first("SELECT state FROM engine", [], { try? MachineState(stored: $0.bytes(0)) })
+                ?? nil
+        else { throw ImpossibleContent("the state of the engine is missing or cannot be read") }
+        var namespaces: [NamespaceRecord] = []
+        try database.each("SELECT record FROM namespaces WHERE record IS NOT NULL") {
+            namespaces.append(try NamespaceRecord(stored: $0.bytes(0)))
         }
-        try engine.restore(runs, newestForgotten: LogIndex(newestEvicted), resetPieces: pieces)
-        if stored.schemaVersion >= schemaVersion {
-            var state: MachineState?
-            try database.each("SELECT state FROM engine") { state = try? MachineState(stored: $0.bytes(0)) }
-            guard let state else { throw ImpossibleContent("the state of the engine is missing or cannot be read") }
-            engine.restore(state)
-        }
+        engine.restore(state, namespaces: namespaces, resetPieces: pieces)
+        let reader = RunReader(database, group: engine.group)
+        engine.restore(
+            try reader.totals(of: engine.namespaces.all.map(\.number)),
+            remembering: engine.rules.readsStore ? [] : try reader.rememberedRuns())
         do { try loadVariablesAndSettings(stored, into: engine) } catch let error as MalformedBytes {
             throw ImpossibleContent("the settings, requests or proposals: expected \(error.expected)")
         }
@@ -174,41 +143,6 @@ package struct EngineTables {
             requests.append(RequestPiece(end: row.number(0), newestMilliseconds: row.integer(1), entries: row.bytes(2)))
         }
         try engine.restore(storedSettings: settings, requests: requests)
-    }
-
-    // MARK: - Looking up runs
-
-    /// A row of `executions`.
-    struct Row {
-        let index: LogIndex
-        let state: [UInt8]
-
-        /// - Parameter database: nil for the run without its events.
-        func decoded(withEventsIn database: StateDatabase?) throws -> StoredExecution {
-            var events: [UInt8] = []
-            try database?.each(
-                "SELECT events FROM execution_events WHERE run = ? ORDER BY first_event", [.number(index.rawValue)]
-            ) {
-                events += $0.bytes(0)
-            }
-            do {
-                return StoredExecution(
-                    index: index, state: try ExecutionState(stored: state), firstEventID: 1, events: events)
-            } catch {
-                throw ImpossibleContent("the state of run \(index): \(error.description)")
-            }
-        }
-    }
-
-    /// - Parameter condition: SQL without any text of a user. That goes into `values`.
-    static func runs(
-        where condition: String, _ values: [StateValue] = [], in database: StateDatabase
-    ) throws(StorageError) -> [Row] {
-        var rows: [Row] = []
-        try database.each("SELECT run, state FROM executions WHERE \(condition)", values) {
-            rows.append(Row(index: LogIndex($0.number(0)), state: $0.bytes(1)))
-        }
-        return rows
     }
 }
 

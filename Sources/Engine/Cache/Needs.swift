@@ -1,0 +1,217 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+/// What an entry needs and the cache lacks. Applying reads no disk, so this is fetched first. A run that has been fetched may show
+/// further needs: ask until there are none.
+package struct Needs: Sendable {
+    package var names: [RunName] = []
+    /// Runs in memory whose whole history is needed.
+    package var histories: [LogIndex] = []
+
+    package init() {}
+
+    package var count: Int { names.count + histories.count }
+}
+
+/// The run that a command is for.
+enum Target {
+    case none
+    /// Named by the cluster itself, in whichever namespace.
+    case own(LogIndex)
+    /// Named by a worker's token.
+    case task(LogIndex)
+    case workflow(id: String, runID: String)
+
+    init(_ execution: Temporal.WorkflowExecution?, orNewestOf chain: String = "") {
+        self = execution.map { .workflow(id: $0.workflowID, runID: chain.isEmpty ? $0.runID : "") } ?? .none
+    }
+
+    private init(_ activity: ActivityTarget) {
+        self = activity.token.map { .task($0.run) } ?? .workflow(id: activity.workflowID, runID: activity.runID)
+    }
+
+    init(_ command: ExecutionCommand) {
+        switch command {
+        case .start(let start): self = .workflow(id: start.request.workflowID, runID: "")
+        case .signal(let signal): self.init(signal.request.workflowExecution)
+        case .cancel(let cancel):
+            self.init(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
+        case .terminate(let end): self.init(end.request.workflowExecution, orNewestOf: end.request.firstExecutionRunID)
+        case .update(let update): self.init(update.request.workflowExecution)
+        case .reset(let reset): self = .workflow(id: reset.request.workflowExecution?.workflowID ?? "", runID: "")
+        case .resetStickyQueue(let reset): self.init(reset.execution)
+        case .delete(let deletion): self.init(deletion.execution)
+        case .pauseActivity(let pause): self.init(pause.request.run)
+        case .unpauseActivity(let unpause): self.init(unpause.request.run)
+        case .resetActivity(let reset): self.init(reset.request.run)
+        case .activityOptions(let options): self.init(options.request.run)
+        case .completeWorkflowTask(let completion): self = .task(completion.token.run)
+        case .failWorkflowTask(let failure): self = .task(failure.token.run)
+        case .endActivity(let end): self.init(end.target)
+        case .heartbeat(let heartbeat): self.init(heartbeat.target)
+        case .startWorkflowTask(let start): self = .own(start.run)
+        case .startActivity(let start): self = .own(start.run)
+        case .returnWorkflowTask(let back): self = .own(back.token.run)
+        case .returnActivity(let back): self = .own(back.token.run)
+        case .reclaimTask(let reclaim): self = .own(reclaim.token.run)
+        case .advance(let advance): self = .own(advance.run)
+        case .announceQuery(let query): self = .own(query.run)
+        case .park(let park): self = .own(park.run)
+        case .searchAttributes, .adoptFunctions, .resetPiece, .raiseLevel, .registerNamespace, .updateNamespace,
+            .deleteNamespace:
+            self = .none
+        }
+    }
+
+    init(_ command: Command) {
+        switch command {
+        case .start(let start): self = .workflow(id: start.workflowID, runID: "")
+        case .checkpoint(let checkpoint): self = .own(checkpoint.run.index)
+        case .timerStart(let timer): self = .own(timer.run.index)
+        case .timerFire(let timer): self = .own(timer.run.index)
+        case .signalWait(let wait): self = .own(wait.run.index)
+        case .delegation(let delegation): self = .own(delegation.run.index)
+        case .end(let end): self = .own(end.run.index)
+        case .ownerChange(let change): self = .own(change.run.index)
+        case .stall(let stall): self = .own(stall.run.index)
+        case .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution: self = .none
+        }
+    }
+
+    func name(in namespace: Namespace.Number) -> RunName? {
+        switch self {
+        case .none: nil
+        case .own(let index), .task(let index): .index(index)
+        case .workflow(let id, let runID): RunName(workflowID: id, runID: runID, in: namespace)
+        }
+    }
+}
+
+extension RunName {
+    /// Without a run id: the newest run. Whoever looks for a run id checks the workflow id and the namespace of what is found.
+    package init(workflowID: String, runID: String, in namespace: Namespace.Number) {
+        self = runID.isEmpty ? .newest(namespace, UTF8Key(workflowID)) : .runID(UTF8Key(runID))
+    }
+}
+
+extension ExecutionMachine {
+    /// - Parameter milliseconds: of the entry.
+    package func collectNeeds(
+        of command: ExecutionCommand, in name: String, at milliseconds: Int64, _ needs: inout Needs
+    ) {
+        guard rules.readsStore, !cache.isComplete, let namespace = namespaces[name],
+            let target = Target(command).name(in: namespace.number)
+        else { return }
+        let time = max(milliseconds, newestMilliseconds)
+        let run = need(target, at: time, &needs)
+        if let run { for name in receivers(of: command, run) { need(name, at: time, &needs) } }
+        guard case .reset(let reset) = command else { return }
+        var histories: [LogIndex] = []
+        readRuns(of: reset, in: namespace) {
+            need($0, at: time, &needs)
+        } hasHistory: { run in
+            if !run.history.isWhole { histories.append(run.id.index) }
+            return run.history.isWhole
+        }
+        needs.histories += histories
+    }
+
+    package func collectNeeds(of command: Command, at milliseconds: Int64, _ needs: inout Needs) {
+        guard rules.readsStore, !cache.isComplete else { return }
+        let time = max(milliseconds, newestMilliseconds)
+        var namespace = namespaces.standard
+        if case .start(let start) = command {
+            guard let named = namespaces[start.namespace] else { return }
+            namespace = named
+            if !start.requestID.isEmpty { need(.request(named.number, UTF8Key(start.requestID)), at: time, &needs) }
+        }
+        guard let target = Target(command).name(in: namespace.number), let run = need(target, at: time, &needs) else {
+            return
+        }
+        for name in receivers(of: command, run) { need(name, at: time, &needs) }
+    }
+
+    @discardableResult
+    private func need(_ name: RunName, at milliseconds: Int64, _ needs: inout Needs) -> Execution? {
+        if let run = cache[name] { return exists(run, at: milliseconds) ? run : nil }
+        if !cache.isAbsent(name) { needs.names.append(name) }
+        return nil
+    }
+
+    // MARK: - Receivers of messages
+
+    // An entry delivers messages only to these runs. They follow from the command and from the state of its run before the entry,
+    // so all replicas agree on them. The leader has further entries deliver the rest.
+
+    func receivers(of command: ExecutionCommand, _ run: Execution) -> [RunName] {
+        switch command {
+        case .advance: return run.receivers(of: run.state.outbox.lazy.compactMap(\.content))
+        case .terminate, .delete: return run.receiversOfEnd
+        case .completeWorkflowTask(let completion):
+            var (messages, isEnd): ([OutgoingMessage.Content], Bool) = ([], false)
+            for command in completion.request.commands {
+                switch command.attributes {
+                case .startChildWorkflowExecutionCommandAttributes(let child): messages.append(.startChild(child))
+                case .signalExternalWorkflowExecutionCommandAttributes(let signal): messages.append(.signal(signal))
+                case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
+                    messages.append(.cancel(cancel))
+                case .completeWorkflowExecutionCommandAttributes, .failWorkflowExecutionCommandAttributes,
+                    .cancelWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes:
+                    isEnd = true
+                default: continue
+                }
+            }
+            return run.receivers(of: messages) + (isEnd ? run.receiversOfEnd : [])
+        default: return []
+        }
+    }
+
+    func receivers(of command: Command, _ run: Execution) -> [RunName] {
+        switch command {
+        case .end: run.receiversOfEnd
+        case .delegation(let child) where !child.workflowID.isEmpty:
+            [.newest(run.state.namespace, UTF8Key(child.workflowID))]
+        default: []
+        }
+    }
+}
+
+extension Execution {
+    /// All that the delivery of the message may look up.
+    func names(for message: OutgoingMessage.Content) -> [RunName] {
+        func names(_ execution: Temporal.WorkflowExecution?) -> [RunName] {
+            guard let execution else { return [] }
+            let newest = RunName.newest(state.namespace, UTF8Key(execution.workflowID))
+            return execution.runID.isEmpty ? [newest] : [newest, .runID(UTF8Key(execution.runID))]
+        }
+        return switch message {
+        case .startChild(let child): names(.init(workflowID: child.workflowID))
+        case .signal(let signal): names(signal.execution)
+        case .cancel(let cancel): names(cancel.execution)
+        case .childEnd(let end): [.index(end.run)]
+        case .parentClosed(let closed): names(closed.child)
+        }
+    }
+
+    /// Of the first messages, as far as one entry can deliver them: it starts one child at most.
+    fileprivate func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
+        var (found, hasChild): ([RunName], Bool) = ([], false)
+        for message in messages.prefix(ExecutionMachine.deliveryCountMax) {
+            if case .startChild = message {
+                if hasChild { break }
+                hasChild = true
+            }
+            found += names(for: message)
+        }
+        return found
+    }
+
+    fileprivate var receiversOfEnd: [RunName] {
+        guard state.parent != nil || !state.children.isEmpty else { return [] }
+        let children = state.children.lazy.filter { $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty }
+        // The children that end with it report to this run.
+        return [.index(id.index), .index(state.parent?.run ?? 0)]
+            + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
+    }
+}

@@ -1,0 +1,199 @@
+import DequeModule
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// How a run is looked up, in the cache and in the state store.
+package enum RunName: Hashable, Sendable {
+    case index(LogIndex)
+    /// The newest run of a workflow id.
+    case newest(Namespace.Number, UTF8Key)
+    case runID(UTF8Key)
+    /// The Swift run that a request of Raftoral's own API has started.
+    case request(Namespace.Number, UTF8Key)
+}
+
+/// The runs that this node has in memory. Not replicated: cache and store together are the state at the applied index, because a
+/// changed run stays until the store has it.
+package final class RunCache {
+    /// What the cache notes on each run.
+    struct Entry {
+        /// It has changed since the last batch was taken.
+        fileprivate(set) var isChanged = false
+        /// It was used since eviction last passed it.
+        fileprivate var isUsed = true
+        fileprivate var isQueued = false
+        /// The number of the last batch that has it.
+        fileprivate var batch: UInt64 = 0
+        fileprivate var byteCount = 0
+    }
+
+    private var byIndex: [LogIndex: Execution] = [:]
+    private var byName: [RunName: Execution] = [:]
+    /// Names that the store does not have either.
+    private var absent: Set<RunName> = []
+    /// The runs that may leave, in the order in which eviction passes them.
+    private var queue: Deque<Execution> = []
+    private var changed: [Execution] = []
+    /// The runs of the batch that is being written.
+    private var written: [Execution] = []
+    private var takenBatch: UInt64 = 0
+    private var durableBatch: UInt64 = 0
+    /// `durableBatch` when the fetch began that is under way. Its result may lack later batches, so their runs stay.
+    private var fetchedBatch: UInt64?
+
+    /// The store has nothing that is not here: no lookup needs it.
+    package internal(set) var isComplete = true
+    package private(set) var byteCount = 0
+    /// Of the changed runs. A large one counts in part: a batch after each of its changes would free nothing.
+    package private(set) var changedByteCount = 0
+    package private(set) var evictedCount: UInt64 = 0
+
+    /// Runs that eviction passes in one turn.
+    private static let passedCountMax = 2_048
+
+    package var count: Int { byIndex.count }
+    package var changedCount: Int { changed.count }
+    package var isWriting: Bool { takenBatch > durableBatch }
+    /// In the order of their starts.
+    package var runs: [Execution] { byIndex.values.ordered { $0.id.index < $1.id.index } }
+    var unorderedRuns: some Sequence<Execution> { byIndex.values }
+
+    // MARK: - Finding
+
+    package subscript(index: LogIndex) -> Execution? {
+        let run = byIndex[index]
+        run?.cached.isUsed = true
+        return run
+    }
+
+    package subscript(name: RunName) -> Execution? {
+        if case .index(let index) = name { return self[index] }
+        let run = byName[name]
+        run?.cached.isUsed = true
+        return run
+    }
+
+    /// Does not count as a use.
+    package func peek(_ name: RunName) -> Execution? {
+        if case .index(let index) = name { byIndex[index] } else { byName[name] }
+    }
+
+    /// For a name that has no run here: whether the store has none either.
+    package func isAbsent(_ name: RunName) -> Bool { isComplete || name == .index(0) || absent.contains(name) }
+
+    // MARK: - Changing
+
+    /// - Parameter isNewest: no later run has its workflow id, and none has its request id.
+    func insert(_ run: Execution, isNewest: Bool) {
+        byIndex[run.id.index] = run
+        name(run, .runID(UTF8Key(run.state.runID)))
+        if !absent.isEmpty { absent.remove(.index(run.id.index)) }
+        if isNewest {
+            name(run, run.newestName)
+            if let request = run.requestName { name(run, request) }
+        }
+        measure(run)
+        enqueue(run)
+    }
+
+    private func name(_ run: Execution, _ name: RunName) {
+        // Runs of release 0.1.0 are converted after later ones have begun.
+        if let known = byName.updateValue(run, forKey: name), known.id.index > run.id.index { byName[name] = known }
+        if !absent.isEmpty { absent.remove(name) }
+    }
+
+    /// Takes the store's answer, unless an entry has given the name a run meanwhile.
+    func learn(_ name: RunName, is index: LogIndex?) {
+        guard self[name] == nil else { return }
+        if let run = index.flatMap({ byIndex[$0] }) { byName[name] = run } else { absent.insert(name) }
+    }
+
+    func didChange(_ run: Execution) {
+        if run.cached.isChanged {
+            changedByteCount -= min(run.cached.byteCount, 1 << 20)
+        } else {
+            run.cached.isChanged = true
+            changed.append(run)
+        }
+        measure(run)
+        changedByteCount += min(run.cached.byteCount, 1 << 20)
+    }
+
+    func measure(_ run: Execution) {
+        let measured = run.memoryByteCount
+        byteCount += measured - run.cached.byteCount
+        run.cached.byteCount = measured
+    }
+
+    private func enqueue(_ run: Execution) {
+        guard !run.cached.isQueued else { return }
+        run.cached.isQueued = true
+        queue.append(run)
+    }
+
+    // MARK: - Batches and fetches
+
+    /// The changed runs, in the order of their starts.
+    func takeBatch() -> [Execution] {
+        takenBatch += 1
+        let taken = changed.ordered { $0.id.index < $1.id.index }
+        for run in taken { (run.cached.isChanged, run.cached.batch) = (false, takenBatch) }
+        (changed, changedByteCount) = ([], 0)
+        written += taken
+        return taken
+    }
+
+    /// Returns the runs of the batch.
+    func didStore() -> [Execution] {
+        defer { (written, durableBatch) = ([], takenBatch) }
+        for run in written { enqueue(run) }
+        return written
+    }
+
+    package func willFetch() { fetchedBatch = durableBatch }
+    package func didFetch() { fetchedBatch = nil }
+
+    // MARK: - Evicting
+
+    /// Evicts the runs that were not used for the longest time, about, as far as the store has them.
+    /// - Parameter release: false keeps the run.
+    func evict(byteCountMax: Int, countMax: Int, release: (Execution) -> Bool) {
+        if absent.count > countMax / 8 { absent = [] }
+        for _ in 0..<min(queue.count, Self.passedCountMax) {
+            guard byteCount > byteCountMax || count > countMax, let run = queue.popFirst() else { return }
+            if run.cached.isChanged || run.cached.batch > durableBatch {
+                run.cached.isQueued = false
+            } else if run.cached.isUsed || run.cached.batch > fetchedBatch ?? .max || !release(run) {
+                run.cached.isUsed = false
+                queue.append(run)
+            } else {
+                remove(run)
+            }
+        }
+    }
+
+    private func remove(_ run: Execution) {
+        byIndex[run.id.index] = nil
+        for name in [.runID(UTF8Key(run.state.runID)), run.newestName, run.requestName] {
+            if let name, let place = byName.index(forKey: name), byName.values[place] === run {
+                byName.remove(at: place)
+            }
+        }
+        byteCount -= run.cached.byteCount
+        evictedCount += 1
+        isComplete = false
+    }
+}
+
+extension Execution {
+    fileprivate var newestName: RunName { .newest(state.namespace, UTF8Key(state.request.workflowID)) }
+    fileprivate var requestName: RunName? { state.ownRequestID.map { .request(state.namespace, UTF8Key($0)) } }
+}
+
+extension ExecutionState {
+    /// Of a start by Raftoral's own API, which leaves the request's namespace empty. In Temporal's API several runs may share one.
+    package var ownRequestID: String? {
+        function != nil && parent == nil && request.namespace.isEmpty && !request.requestID.isEmpty
+            ? request.requestID : nil
+    }
+}

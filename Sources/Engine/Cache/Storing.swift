@@ -1,0 +1,210 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// A run on its way to a store.
+package struct StoredExecution: Sendable {
+    package var index: LogIndex
+    package var state: ExecutionState
+    /// Those before them are in the store already.
+    package var events: EventLog.Piece
+    package var historyByteCount: Int
+    /// Of a Swift run; of another one, its events.
+    package var checkpointCount: Int64
+    /// As its tokens have it.
+    package var workflowHash: UInt64
+    /// Below level 7: entries can find it.
+    package var isRemembered: Bool
+}
+
+/// What a store knows of all its runs together.
+package struct StoredTotals {
+    package var runningCounts: [Namespace.Number: Int] = [:]
+    package var endedCounts: [WorkflowStatus: Int] = [:]
+    package var oldestEnds: [Namespace.Number: Int64?] = [:]
+    package var owners: [(run: LogIndex, owner: RunOwner)] = []
+    package var firstDeadline: ExecutionMachine.Deadline?
+
+    package init() {}
+}
+
+// Between the cache and the state store. None of this changes the replicated state: it happens at other times on each node.
+extension ExecutionMachine {
+    // MARK: - Writing
+
+    /// Runs that have changed since the last time, with their new events. They stay in memory until `didStore`.
+    package func takeChangedRuns() -> [StoredExecution] {
+        cache.takeBatch().map { $0.takeUnstored(isRemembered: !rules.readsStore && !$0.isForgotten) }
+    }
+
+    /// Nil for those that were deleted.
+    package func takeChangedNamespaces() -> [(number: Namespace.Number, record: NamespaceRecord?)] {
+        defer { namespaces.changed = [] }
+        return namespaces.changed.ordered().map { ($0, namespaces[number: $0]?.record) }
+    }
+
+    /// - Parameter deletedCounts: of the ended runs that the batch has deleted.
+    package func didStore(deletedCounts: [WorkflowStatus: Int] = [:]) {
+        endedCounts.merge(deletedCounts.mapValues { -$0 }, uniquingKeysWith: +)
+        for run in cache.didStore() where rules.readsStore && dropStoredEvents(of: run) {
+            cache.isComplete = false
+            run.cached.isChanged ? cache.didChange(run) : cache.measure(run)
+        }
+    }
+
+    private func dropStoredEvents(of run: Execution) -> Bool {
+        // A Swift run has its values in its checkpoints.
+        let byteCountMax = limits.cachedHistoryByteCountMax / (run.isFunction ? 32 : 1)
+        guard run.history.byteCount > byteCountMax else { return false }
+        var first = min(run.storedEventCount, run.history.count - 1) + 1
+        // The events of the next workflow task stay, unless they are more than a page.
+        let unseen = run.state.previousStartedEventID + 1
+        let count = run.history.count
+        if run.isRunning, !run.isFunction, unseen < first,
+            run.history.pageEnd(from: unseen, countMax: .max >> 1, byteCountMax: 16 * byteCountMax) == count
+        {
+            first = unseen
+        }
+        run.history.drop(before: first, except: run.neededEventIDs)
+        return true
+    }
+
+    /// What a store keeps of the machine besides its runs, variables and namespaces.
+    package var storedState: MachineState {
+        MachineState(
+            level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten)
+    }
+
+    // MARK: - Loading
+
+    package func restore(
+        _ stored: MachineState, namespaces records: [NamespaceRecord] = [], resetPieces: [StoredResetPiece] = []
+    ) {
+        rules = Rules(level: stored.level)
+        remembered.newestForgotten = stored.newestForgotten
+        namespaces.restore(records, highestNumber: stored.highestNamespace)
+        self.resetPieces = ResetPieces(all: resetPieces)
+    }
+
+    /// - Parameter runs: below level 7, those that entries can find.
+    package func restore(_ totals: StoredTotals, remembering runs: [Execution]) {
+        cache.isComplete = totals.runningCounts.isEmpty && totals.endedCounts.isEmpty
+        for (number, count) in totals.runningCounts {
+            guard let namespace = namespaces[number: number] else { continue }
+            namespace.runningCount = count
+            runningCount += count
+        }
+        (endedCounts, firstUncachedDeadline) = (totals.endedCounts, totals.firstDeadline)
+        namespaces.didPurge(leaving: totals.oldestEnds, at: .max)
+        for (run, owner) in totals.owners { owners.insert(run, of: owner) }
+        for run in runs { take(run, isNewest: true) }
+        remembered.restore(runs)
+    }
+
+    // MARK: - Fetching
+
+    /// Takes what the store has answered. Where the cache knows better by now, that stays.
+    package func take(fetched runs: [Execution], answers: [(name: RunName, run: LogIndex?)]) {
+        for run in runs where cache[run.id.index] == nil {
+            run.isForgotten = !rules.readsStore
+            take(run, isNewest: run.isRunning)
+            if rules.readsStore, dropStoredEvents(of: run) { cache.measure(run) }
+        }
+        for (name, run) in answers { cache.learn(name, is: run) }
+    }
+
+    package func take(fetched events: [EventLog.Piece], of index: LogIndex) {
+        guard let run = cache[index] else { return }
+        run.history.insert(events)
+        run.cached.isChanged ? cache.didChange(run) : cache.measure(run)
+    }
+
+    private func take(_ run: Execution, isNewest: Bool) {
+        run.space = namespaces[number: run.state.namespace]
+        run.knownOwner = run.activeOwner
+        cache.insert(run, isNewest: isNewest)
+        noteDeadline(of: run)
+    }
+
+    /// Brings the cache within its limits, as far as the store has the runs.
+    /// - Parameter release: false keeps a running Swift run, because this node executes it.
+    package func evict(release: (RunID) -> Bool) {
+        // Variables cannot leave, and must not push out all runs.
+        let byteCountMax = max(limits.cacheByteCountMax - variables.byteCount, limits.cacheByteCountMax / 4)
+        cache.evict(byteCountMax: byteCountMax, countMax: limits.cachedRunCountMax) { run in
+            guard rules.readsStore || run.isForgotten, !run.isFunction || !run.isRunning || release(run.id) else {
+                return false
+            }
+            if let due = run.knownDeadline, exists(run, at: newestMilliseconds) {
+                noteUncached(Deadline(milliseconds: due, run: run.id.index))
+            }
+            return true
+        }
+    }
+
+    package func noteUncached(_ deadline: Deadline) {
+        firstUncachedDeadline = min(deadline, firstUncachedDeadline ?? deadline)
+    }
+}
+
+extension Execution {
+    /// A run as a store has it, without events.
+    package convenience init(of state: ExecutionState, id: RunID, eventCount: Int64, historyByteCount: Int) {
+        self.init(id: id, state: state)
+        history = EventLog(count: eventCount, byteCount: historyByteCount)
+        storedEventCount = eventCount
+    }
+
+    /// A run with its whole history. Throws when no run can be so.
+    package convenience init(of state: ExecutionState, id: RunID, history bytes: [UInt8], isStored: Bool = true)
+        throws(ImpossibleContent)
+    {
+        guard let piece = EventLog.Piece(firstID: 1, bytes) else {
+            throw ImpossibleContent("the history of run \(id) is malformed")
+        }
+        self.init(of: state, id: id, eventCount: piece.lastID, historyByteCount: bytes.count)
+        try load([piece])
+        if !isStored { storedEventCount = 0 }
+    }
+
+    /// Gives a run that comes from a store its events: at least those that it needs, and all if it is a Swift run.
+    package func load(_ events: [EventLog.Piece]) throws(ImpossibleContent) {
+        let count = history.count
+        guard events.allSatisfy({ $0.lastID <= count }) else {
+            throw ImpossibleContent("run \(id) has too many events")
+        }
+        history.insert(events)
+        guard count > 0, isFunction ? history.isWhole : neededEventIDs.allSatisfy(history.has) else {
+            throw ImpossibleContent("the history of run \(id) is not whole")
+        }
+        followHistory()
+        if !isRunning { function?.dropRecords() }
+        isCountedAsClosed = !isRunning
+        refreshByteCount()
+    }
+
+    /// The old events that entries and the answers to workers read. They stay in memory as long as the run does.
+    package var neededEventIDs: [Int64] {
+        var ids = [1, history.count]
+        guard isRunning else { return ids }
+        ids.append(min(state.previousStartedEventID + 1, history.count))
+        ids += activities.map(\.scheduledEventID)
+        return isFunction ? ids + state.children.map(\.initiatedEventID) : ids
+    }
+
+    /// Has `body` see these events, too.
+    package func with<Value>(_ events: [EventLog.Piece], _ body: () -> Value) -> Value {
+        let copy = history
+        history.insert(events)
+        defer { history = copy }
+        return body()
+    }
+
+    package func takeUnstored(isRemembered: Bool = false) -> StoredExecution {
+        defer { storedEventCount = history.count }
+        return StoredExecution(
+            index: id.index, state: wholeState, events: history.suffix(from: storedEventCount + 1),
+            historyByteCount: history.byteCount,
+            checkpointCount: function.map { Int64($0.recordCount) } ?? history.count,
+            workflowHash: isRunning ? workflowHash : 0, isRemembered: isRemembered)
+    }
+}

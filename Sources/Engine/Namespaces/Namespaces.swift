@@ -1,0 +1,206 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// Workflows with ids, task queues, search attributes and a retention of their own.
+public final class Namespace {
+    public typealias Number = UInt32
+
+    /// The replicated part.
+    public internal(set) var record: NamespaceRecord
+    public internal(set) var isDeleted = false
+    public internal(set) var runningCount = 0
+    /// No ended run of this node's store or cache has ended earlier; nil when there is none.
+    var oldestEndMilliseconds: Int64?
+    var newestEndMilliseconds: Int64 = 0
+
+    init(_ record: NamespaceRecord) { self.record = record }
+
+    public var number: Number { record.number }
+    public var name: String { record.name }
+
+    /// Runs that ended before this time count as absent, whether or not the store has deleted them yet.
+    public func expiry(at milliseconds: Int64) -> Int64 {
+        let retention = record.retentionMilliseconds
+        return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
+    }
+
+    /// When the store has a reason to delete runs. Those that expire meanwhile go with the first one.
+    fileprivate var purgeMilliseconds: Int64? {
+        guard let oldest = oldestEndMilliseconds else { return nil }
+        if oldest < record.expiredMilliseconds { return 0 }
+        let retention = record.retentionMilliseconds
+        return retention > 0 ? oldest &+ retention &+ min(retention / 20 + 1, 60_000) : nil
+    }
+}
+
+/// The namespaces of a group.
+public struct Namespaces {
+    /// Namespaces of a cluster.
+    static let countMax = 10_000
+    /// The description, the address and the data of one namespace.
+    static let textByteCountMax = 8 << 10
+
+    public let standard = Namespace(NamespaceRecord(name: defaultNamespace))
+    private var byName: [UTF8Key: Namespace] = [:]
+    private var byNumber: [Namespace.Number: Namespace] = [:]
+    private(set) var highestNumber: Namespace.Number = 0
+    /// Since the store was last given them.
+    var changed: Set<Namespace.Number> = []
+    /// The earliest time at which a namespace has runs to delete.
+    package private(set) var purgeMilliseconds: Int64?
+
+    init() { insert(standard) }
+
+    /// The empty name is that of the default namespace.
+    public subscript(name: String) -> Namespace? {
+        name.isEmpty || name.isExactly(defaultNamespace) ? standard : byName[UTF8Key(name)]
+    }
+
+    public subscript(number number: Namespace.Number) -> Namespace? { number == 0 ? standard : byNumber[number] }
+
+    /// In the order of their numbers.
+    public var all: [Namespace] { byNumber.values.ordered { $0.number < $1.number } }
+
+    private mutating func insert(_ namespace: Namespace) {
+        byName[UTF8Key(namespace.name)] = namespace
+        byNumber[namespace.number] = namespace
+    }
+
+    mutating func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
+        self.highestNumber = highestNumber
+        for record in records { if record.number == 0 { standard.record = record } else { insert(Namespace(record)) } }
+    }
+
+    mutating func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
+        guard self[record.name] == nil else { throw .namespaceExists(record.name) }
+        guard byNumber.count < Self.countMax, highestNumber < .max else {
+            throw .precondition(
+                "the cluster has \(byNumber.count) namespaces, which is all that it may have: delete one")
+        }
+        var record = try Self.checked(record)
+        highestNumber += 1
+        record.number = highestNumber
+        insert(Namespace(record))
+        changed.insert(record.number)
+    }
+
+    mutating func update(_ namespace: Namespace, _ update: ExecutionCommand.UpdateNamespace, at milliseconds: Int64)
+        throws(ExecutionRejection)
+    {
+        var record = namespace.record
+        if !update.description.isEmpty { record.description = update.description }
+        if !update.ownerEmail.isEmpty { record.ownerEmail = update.ownerEmail }
+        record.data.merge(update.data) { $1 }
+        if update.deprecates {
+            guard namespace !== standard else { throw .precondition("the namespace 'default' cannot be deprecated") }
+            record.isDeprecated = true
+        }
+        if update.retentionMilliseconds != 0 {
+            // A longer retention brings nothing back.
+            record.expiredMilliseconds = namespace.expiry(at: milliseconds)
+            record.retentionMilliseconds = max(0, update.retentionMilliseconds)
+        }
+        namespace.record = try Self.checked(record)
+        changed.insert(record.number)
+        schedulePurge()
+    }
+
+    private static func checked(_ record: NamespaceRecord) throws(ExecutionRejection) -> NamespaceRecord {
+        let texts = [record.description, record.ownerEmail] + record.data.flatMap { [$0.key, $0.value] }
+        guard texts.reduce(0, { $0 + 8 + $1.utf8.count }) <= textByteCountMax else {
+            throw .invalid("the description, owner and data of a namespace may have \(textByteCountMax) bytes together")
+        }
+        return record
+    }
+
+    mutating func remove(_ namespace: Namespace) {
+        namespace.isDeleted = true
+        (byName[UTF8Key(namespace.name)], byNumber[namespace.number]) = (nil, nil)
+        changed.insert(namespace.number)
+        schedulePurge()
+    }
+
+    // MARK: - Retention
+
+    mutating func didEnd(in namespace: Namespace, at milliseconds: Int64) {
+        namespace.newestEndMilliseconds = max(namespace.newestEndMilliseconds, milliseconds)
+        guard milliseconds < namespace.oldestEndMilliseconds ?? .max else { return }
+        namespace.oldestEndMilliseconds = milliseconds
+        if let time = namespace.purgeMilliseconds { purgeMilliseconds = min(time, purgeMilliseconds ?? .max) }
+    }
+
+    /// - Parameter oldestEnds: of the ended runs that the store had left at `milliseconds`; nil where it had none.
+    package mutating func didPurge(leaving oldestEnds: [Namespace.Number: Int64?], at milliseconds: Int64) {
+        guard !oldestEnds.isEmpty else { return }
+        for (number, oldest) in oldestEnds {
+            guard let namespace = self[number: number] else { continue }
+            let hasNewer = namespace.newestEndMilliseconds >= milliseconds
+            namespace.oldestEndMilliseconds = oldest ?? (hasNewer ? milliseconds : nil)
+        }
+        schedulePurge()
+    }
+
+    /// The namespaces that have expired runs, and the time before which these ended.
+    package func expiries(at milliseconds: Int64) -> [(namespace: Namespace.Number, milliseconds: Int64)] {
+        guard purgeMilliseconds != nil else { return [] }
+        return all.filter { $0.oldestEndMilliseconds ?? .max < $0.expiry(at: milliseconds) }.map {
+            ($0.number, $0.expiry(at: milliseconds))
+        }
+    }
+
+    private mutating func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
+}
+
+extension ExecutionMachine {
+    /// Of the namespace of the entry that is being applied.
+    public var searchAttributes: SearchAttributeTypes {
+        get { scope.record.searchAttributes }
+        set {
+            scope.record.searchAttributes = newValue
+            namespaces.changed.insert(scope.number)
+        }
+    }
+
+    func apply(_ deletion: ExecutionCommand.DeleteNamespace, _ change: inout Change) throws(ExecutionRejection) {
+        guard scope !== namespaces.standard else { throw .precondition("the namespace 'default' cannot be deleted") }
+        guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }
+        namespaces.remove(scope)
+        runningCount -= scope.runningCount
+        for run in cache.runs where run.space === scope && run.isFunction && run.isRunning {
+            functionEffects.append(.forgotten(run.id))
+        }
+        change.effects.append(.namespaceDeleted(scope.number))
+    }
+
+    /// The run is terminated first, so that its parent and its children hear of its end.
+    func apply(_ deletion: ExecutionCommand.Delete, _ change: inout Change) throws(ExecutionRejection) {
+        update(try find(deletion.execution), &change) { run, change in
+            if run.isRunning {
+                _ = run.terminate(.init(reason: "Delete workflow execution", identity: Self.identity), &change)
+            }
+            run.state.isDeleted = true
+            return .done
+        }
+    }
+
+    /// Whether entries and callers can find the run at this time. One that has messages for others stays until they are delivered.
+    package func exists(_ run: Execution, at milliseconds: Int64) -> Bool {
+        exists(run, in: run.space, at: milliseconds)
+    }
+
+    package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {
+        guard let namespace, !namespace.isDeleted else { return false }
+        if run.isRunning || !run.state.outbox.isEmpty { return true }
+        return !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
+    }
+
+    /// When the leader has to propose an entry, if only to tell the time: on an idle cluster nothing else may come.
+    public var housekeepingMilliseconds: Int64? {
+        guard let purge = namespaces.purgeMilliseconds else { return resetPieces.expiresMilliseconds }
+        return min(
+            max(purge, newestMilliseconds &+ Self.purgeIntervalMilliseconds), resetPieces.expiresMilliseconds ?? .max)
+    }
+
+    /// The least time between two log entries, or two batches of the state store, whose only purpose is to delete expired runs.
+    package static let purgeIntervalMilliseconds: Int64 = 500
+}

@@ -1,0 +1,78 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+
+/// One read of runs for the cache.
+struct Fetch: Sendable {
+    var needs = Needs()
+    /// Also the runs that are due until then, from this deadline on.
+    var due: (first: ExecutionMachine.Deadline, milliseconds: Int64, countMax: Int)?
+    let group: GroupID
+    let limits: WorkflowLimits
+
+    /// Sendable, because its runs pass from the thread that has made them to the loop, and only one has them at a time.
+    struct Result: @unchecked Sendable {
+        var runs: [Execution] = []
+        /// A name is missing if the fetch had grown too large before it.
+        var answers: [(name: RunName, run: LogIndex?)] = []
+        var histories: [(run: LogIndex, events: [EventLog.Piece])] = []
+        /// Why runs cannot be read although their pages are sound.
+        var failures: [RunName: String] = [:]
+        /// The first one whose run was not read.
+        var nextDeadline: ExecutionMachine.Deadline?
+
+        func give(to engine: ExecutionMachine) {
+            engine.take(fetched: runs, answers: answers)
+            for (run, events) in histories { engine.take(fetched: events, of: run) }
+        }
+    }
+
+    func perform(in database: StateDatabase) throws(StorageError) -> Result {
+        let reader = RunReader(database, group: group)
+        var (result, read): (Result, Set<LogIndex>) = (Result(), [])
+        var leftByteCount = max(limits.cacheByteCountMax / 16, 1)
+        /// False: it cannot be read.
+        func attempt(_ name: RunName, _ body: () throws -> Void) throws(StorageError) -> Bool {
+            do { try body() } catch let error as StorageError { throw error } catch {
+                result.failures[name] = "\(error)"
+            }
+            return result.failures[name] == nil
+        }
+        func add(_ index: LogIndex, as name: RunName) throws(StorageError) -> Bool {
+            try attempt(name) {
+                guard !read.contains(index),
+                    let run = try reader.run(index, byteCountMax: limits.cachedHistoryByteCountMax)
+                else { return }
+                read.insert(index)
+                result.runs.append(run)
+                leftByteCount -= run.memoryByteCount
+            }
+        }
+        for run in needs.histories where leftByteCount > 0 {
+            _ = try attempt(.index(run)) {
+                let events = try reader.events(of: run, from: 1, byteCountMax: .max)
+                guard events.first?.firstID == 1 else {
+                    throw ImpossibleContent("the history of run \(run) is not whole")
+                }
+                result.histories.append((run, events))
+                leftByteCount -= events.reduce(0) { $0 + $1.bytes.count }
+            }
+        }
+        for name in needs.names where leftByteCount > 0 {
+            let index = try reader.index(of: name)
+            if let index, try !add(index, as: name) { continue }
+            result.answers.append((name, index))
+        }
+        guard let due else { return result }
+        // Entries that wait must not keep timers from firing.
+        leftByteCount = max(leftByteCount, limits.cacheByteCountMax / 64, 1)
+        for (place, deadline) in try reader.deadlines(from: due.first, count: due.countMax + 1).enumerated() {
+            guard deadline.milliseconds <= due.milliseconds, place < due.countMax, leftByteCount > 0 else {
+                result.nextDeadline = deadline
+                break
+            }
+            _ = try add(deadline.run, as: .index(deadline.run))
+        }
+        return result
+    }
+}

@@ -1,0 +1,63 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+
+/// Puts changed runs into the batches of the state store, and has each batch delete a bounded number of expired ones.
+struct RunBatches {
+    /// What a batch has done. Sendable, because the store's thread writes it, and the loop reads it only after the batch has ended.
+    private final class Outcome: @unchecked Sendable {
+        var deletedCounts: [WorkflowStatus: Int] = [:]
+        var oldestEnds: [Namespace.Number: Int64?] = [:]
+        var hasMore = false
+    }
+
+    /// Changed runs after which the state store is updated. Taking them is work of the loop.
+    private static let changedCountPerBatch = 4_096
+    /// Expired runs that one batch deletes, in addition to two for each run that it writes.
+    private static let deletedCountPerBatchMax = 2_000
+
+    private let indexes: [any RunIndex.Type]
+    private var outcome = Outcome()
+    /// The cluster's time of the last batch.
+    private var milliseconds: Int64 = 0
+    /// The last batch has left something to delete.
+    var hasMore = false
+
+    init(indexes: [any RunIndex.Type]) { self.indexes = indexes }
+
+    func wantsStoring(_ engine: ExecutionMachine) -> Bool {
+        if hasMore || engine.cache.changedCount >= Self.changedCountPerBatch { return true }
+        if engine.cache.changedByteCount > engine.limits.cacheByteCountMax / 8 { return true }
+        guard let purge = engine.namespaces.purgeMilliseconds else { return false }
+        return max(purge, milliseconds &+ ExecutionMachine.purgeIntervalMilliseconds) <= engine.newestMilliseconds
+    }
+
+    /// Changed runs cannot leave memory, so entries have to wait for the store.
+    func isFull(_ engine: ExecutionMachine) -> Bool {
+        engine.cache.changedCount >= 3 * Self.changedCountPerBatch
+            || engine.cache.changedByteCount > max(engine.limits.cacheByteCountMax / 8 * 3, 4 << 20)
+    }
+
+    mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        (outcome, milliseconds, hasMore) = (Outcome(), engine.newestMilliseconds, false)
+        let (runs, expiries) = (engine.takeChangedRuns(), engine.namespaces.expiries(at: milliseconds))
+        batch.perform { [indexes, outcome] database throws(StorageError) in
+            var writer = RunWriter(database, indexes: indexes)
+            for run in runs { try writer.write(run) }
+            var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
+            for (namespace, end) in expiries {
+                outcome.oldestEnds[namespace] = .some(try writer.deleteRuns(of: namespace, endedBefore: end, &budget))
+            }
+            try writer.deleteNamespaces(&budget)
+            try writer.finish()
+            outcome.deletedCounts = writer.deletedCounts
+            outcome.hasMore = try database.shrink() || budget.isSpent
+        }
+    }
+
+    mutating func didStore(_ engine: ExecutionMachine) {
+        hasMore = outcome.hasMore
+        engine.namespaces.didPurge(leaving: outcome.oldestEnds, at: milliseconds)
+        engine.didStore(deletedCounts: outcome.deletedCounts)
+    }
+}

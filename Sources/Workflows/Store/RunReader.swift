@@ -1,0 +1,168 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Reads runs from a store, on the thread that has the connection.
+package struct RunReader {
+    /// The columns from which `run` makes a run without events.
+    package static let columns = "run, event_count, history_bytes, state"
+
+    private let database: StateDatabase
+    private let group: GroupID
+
+    package init(_ database: StateDatabase, group: GroupID) { (self.database, self.group) = (database, group) }
+
+    // MARK: - One run
+
+    package func index(of name: RunName) throws(StorageError) -> LogIndex? {
+        let (sql, values): (String, [StateValue]) =
+            switch name {
+            case .index(let index): ("SELECT run, 0 FROM run_states WHERE run = ?", [.number(index.rawValue)])
+            case .runID(let id):
+                ("SELECT run, 0 FROM run_states WHERE run_id = ? ORDER BY run DESC LIMIT 1", [.text(id.text)])
+            case .request(let namespace, let id):
+                (
+                    "SELECT run, 0 FROM run_states WHERE namespace = ? AND request_id = ? ORDER BY run DESC LIMIT 1",
+                    [.integer(Int64(namespace)), .text(id.text)]
+                )
+            case .newest(let namespace, let id):
+                (
+                    """
+                    SELECT run, superseded FROM run_states INDEXED BY runs_by_workflow WHERE namespace = ? AND workflow_id = ?
+                    ORDER BY closed_ms DESC, run DESC LIMIT 1
+                    """, [.integer(Int64(namespace)), .text(id.text)]
+                )
+            }
+        return try database.first(sql, values) { $0.integer(1) == 0 ? LogIndex($0.number(0)) : nil } ?? nil
+    }
+
+    /// Without events, from a row that begins with `columns`.
+    package func run(from row: StateStatement) throws(ImpossibleContent) -> Execution {
+        let id = RunID(group: group, index: LogIndex(row.number(0)))
+        guard let state = try? ExecutionState(stored: row.bytes(3)), row.integer(1) >= 0, row.integer(1) < .max else {
+            throw ImpossibleContent("the state of run \(id) cannot be decoded")
+        }
+        return Execution(of: state, id: id, eventCount: row.integer(1), historyByteCount: Int(row.integer(2)))
+    }
+
+    /// With its whole history if that is no larger than `byteCountMax`, and else with the events that it needs.
+    package func run(_ index: LogIndex, byteCountMax: Int = .max) throws -> Execution? {
+        let found = try database.first(
+            "SELECT \(Self.columns) FROM run_states WHERE run = ?", [.number(index.rawValue)]
+        ) { row in
+            Result { try run(from: row) }
+        }
+        guard let run = try found?.get() else { return nil }
+        var pieces: [EventLog.Piece] = []
+        if run.isFunction || run.history.byteCount <= byteCountMax {
+            pieces = try events(of: index, from: 1, byteCountMax: .max)
+        } else {
+            // A worker that has the run in its cache gets the events after its last task.
+            let unseen = run.isRunning ? run.state.previousStartedEventID + 1 : 0
+            for id in run.neededEventIDs.ordered() where id > pieces.last?.lastID ?? 0 {
+                pieces += try events(of: index, from: id, byteCountMax: id == unseen ? byteCountMax : 0)
+            }
+        }
+        try run.load(pieces)
+        return run
+    }
+
+    /// The row that has the event, and further ones until they have `byteCountMax` bytes.
+    package func events(of run: LogIndex, from id: Int64, byteCountMax: Int, isBackwards: Bool = false) throws
+        -> [EventLog.Piece]
+    {
+        let sql =
+            isBackwards
+            ? "SELECT first_event, events FROM run_events WHERE run = ?1 AND first_event <= ?2 ORDER BY first_event DESC"
+            : """
+            SELECT first_event, events FROM run_events WHERE run = ?1
+            AND first_event >= (SELECT max(first_event) FROM run_events WHERE run = ?1 AND first_event <= ?2) ORDER BY first_event
+            """
+        let rows = try database.statement(sql)
+        try rows.bind([.number(run.rawValue), .integer(id)])
+        defer { rows.reset() }
+        var (pieces, byteCount): ([EventLog.Piece], Int) = ([], 0)
+        while byteCount <= byteCountMax, try rows.step() {
+            guard (1..<1 << 40).contains(rows.integer(0)),
+                let piece = EventLog.Piece(firstID: rows.integer(0), rows.bytes(1))
+            else {
+                throw ImpossibleContent("the history of run \(run) is malformed")
+            }
+            pieces.append(piece)
+            byteCount += piece.bytes.count
+        }
+        return pieces
+    }
+
+    /// With all its events as new ones.
+    func wholeRunToCopy(_ index: LogIndex) throws -> (Execution, isRemembered: Bool)? {
+        guard let run = try run(index) else { return nil }
+        return (
+            try Execution(of: run.wholeState, id: run.id, history: run.history.bytes, isStored: false),
+            try database.number("SELECT remembered FROM run_states WHERE run = ?", .number(index.rawValue)) == 1
+        )
+    }
+
+    // MARK: - All runs
+
+    /// Below protocol level 7: the runs that entries can find.
+    func rememberedRuns() throws -> [Execution] {
+        try indexes(where: "remembered = 1").compactMap { try run($0) }
+    }
+
+    /// - Parameter condition: a constant.
+    package func indexes(where condition: String, _ values: [StateValue] = []) throws(StorageError) -> [LogIndex] {
+        var found: [LogIndex] = []
+        try database.each("SELECT run FROM run_states WHERE \(condition)", values) {
+            found.append(LogIndex($0.number(0)))
+        }
+        return found
+    }
+
+    /// The deadlines from `first` on, in order.
+    func deadlines(from first: ExecutionMachine.Deadline, count: Int) throws(StorageError) -> [ExecutionMachine
+        .Deadline]
+    {
+        var found: [ExecutionMachine.Deadline] = []
+        // Many runs may be due in one millisecond, and SQLite seeks to a rowid only behind an equality.
+        for condition in ["due_ms = ?1 AND run >= ?2", "due_ms > ?1 AND ?2 >= 0"] {
+            try database.each(
+                "SELECT due_ms, run FROM run_states INDEXED BY runs_by_deadline WHERE \(condition) ORDER BY due_ms, run LIMIT ?3",
+                [.integer(first.milliseconds), .number(first.run.rawValue), .integer(Int64(count - found.count))]
+            ) { found.append(.init(milliseconds: $0.integer(0), run: LogIndex($0.number(1)))) }
+        }
+        return found
+    }
+
+    func oldestEnd(in namespace: Namespace.Number) throws(StorageError) -> Int64? {
+        try database.first(
+            "SELECT closed_ms FROM run_states WHERE namespace = ? AND closed_ms < ? ORDER BY closed_ms LIMIT 1",
+            [.integer(Int64(namespace)), .integer(RunTables.openMilliseconds)]
+        ) { $0.integer(0) }
+    }
+
+    /// Reads no row of a run.
+    func totals(of namespaces: [Namespace.Number]) throws(StorageError) -> StoredTotals {
+        var totals = StoredTotals()
+        try database.each("SELECT namespace, status, count FROM run_counts", []) { row in
+            let (status, count) = (
+                Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.integer(1))), Int(row.integer(2))
+            )
+            if status == .running {
+                totals.runningCounts[Namespace.Number(clamping: row.integer(0)), default: 0] += count
+            } else {
+                totals.endedCounts[status.workflowStatus, default: 0] += count
+            }
+        }
+        try database.each(
+            "SELECT run, owner, owner_incarnation FROM run_states INDEXED BY runs_by_owner WHERE owner IS NOT NULL", []
+        ) {
+            totals.owners.append(
+                (LogIndex($0.number(0)), RunOwner(node: NodeID($0.number(1)), incarnation: Incarnation($0.number(2)))))
+        }
+        for namespace in namespaces { totals.oldestEnds[namespace] = try oldestEnd(in: namespace) }
+        totals.firstDeadline = try deadlines(from: .init(milliseconds: .min, run: 0), count: 1).first
+        return totals
+    }
+}

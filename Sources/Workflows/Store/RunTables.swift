@@ -1,0 +1,103 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// The tables of runs. Only the store has all runs, so no batch replaces them. docs/internals/disk-format.md describes the columns.
+package enum RunTables {
+    /// `closed_ms` of a run that has not ended: the last second of the year 9999. So lists have these runs first.
+    package static let openMilliseconds: Int64 = 253_402_300_799_000
+
+    /// Each index that lists use ends in `closed_ms`, and like all indexes in the rowid: that is the order of lists.
+    private static let creation = """
+        CREATE TABLE IF NOT EXISTS run_states (
+            run INTEGER PRIMARY KEY, namespace INTEGER NOT NULL, workflow_id TEXT NOT NULL, run_id TEXT NOT NULL,
+            type TEXT NOT NULL, queue TEXT NOT NULL, started_ms INTEGER NOT NULL, execution_ms INTEGER NOT NULL,
+            parent_id TEXT, parent_run_id TEXT, root_id TEXT, root_run_id TEXT, request_id TEXT, superseded INTEGER NOT NULL,
+            status INTEGER NOT NULL, closed_ms INTEGER NOT NULL, closed_index INTEGER NOT NULL,
+            event_count INTEGER NOT NULL, history_bytes INTEGER NOT NULL, checkpoint_count INTEGER NOT NULL,
+            due_ms INTEGER, owner INTEGER, owner_incarnation INTEGER, remembered INTEGER NOT NULL, state BLOB NOT NULL);
+        CREATE INDEX IF NOT EXISTS runs_by_end ON run_states (namespace, closed_ms);
+        CREATE INDEX IF NOT EXISTS runs_by_workflow ON run_states (namespace, workflow_id, closed_ms);
+        CREATE INDEX IF NOT EXISTS runs_by_type ON run_states (namespace, type, closed_ms);
+        CREATE INDEX IF NOT EXISTS runs_by_status ON run_states (namespace, status, closed_ms);
+        CREATE INDEX IF NOT EXISTS runs_by_parent ON run_states (namespace, parent_id, closed_ms) WHERE parent_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS runs_by_root ON run_states (namespace, root_id, closed_ms) WHERE root_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS runs_by_run_id ON run_states (run_id);
+        CREATE INDEX IF NOT EXISTS runs_by_request ON run_states (namespace, request_id) WHERE request_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS runs_by_deadline ON run_states (due_ms) WHERE due_ms IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS runs_by_owner ON run_states (owner, owner_incarnation) WHERE owner IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS runs_by_memory ON run_states (remembered) WHERE remembered = 1;
+        CREATE TABLE IF NOT EXISTS run_events (run INTEGER NOT NULL, first_event INTEGER NOT NULL, events BLOB NOT NULL);
+        CREATE UNIQUE INDEX IF NOT EXISTS events_by_run ON run_events (run, first_event);
+        CREATE TABLE IF NOT EXISTS run_tasks (
+            namespace INTEGER, queue TEXT, kind INTEGER, due_ms INTEGER, run INTEGER, event INTEGER,
+            attempt INTEGER NOT NULL, priority INTEGER NOT NULL, poll TEXT, token BLOB,
+            PRIMARY KEY (namespace, queue, kind, due_ms, run, event)) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS run_counts (
+            namespace INTEGER, type TEXT, status INTEGER, count INTEGER NOT NULL, PRIMARY KEY (namespace, type, status)) WITHOUT ROWID;
+        """
+
+    static func tables(indexes: [any RunIndex.Type]) -> Tables {
+        var tables = Tables(creation: creation, removal: "")
+        tables.salvage = { source, target throws(StorageError) in try salvage(source, into: target, indexes) }
+        tables.describeInBackup = { database throws(StorageError) in try database.run(views) }
+        tables.descriptionRemoval = "DROP VIEW IF EXISTS executions; DROP VIEW IF EXISTS execution_events;"
+        return tables
+    }
+
+    /// For people. `executions` and `execution_events` have the columns of the tables that release 0.2.0 had under these names.
+    private static let views = """
+        CREATE VIEW executions AS SELECT
+            run, workflow_id, run_id, type, CASE status \(statusCases) END AS status, started_ms,
+            iif(status = 1, 0, closed_ms) AS closed_ms, state, remembered,
+            iif(namespace = 0, '\(defaultNamespace)', (SELECT name FROM namespaces WHERE number = namespace)) AS namespace,
+            iif(queue = '\(Execution.functionQueue)', 'swift', 'temporal') AS kind, queue, parent_id, event_count, history_bytes,
+            datetime(started_ms / 1000, 'unixepoch') AS started,
+            iif(status = 1, NULL, datetime(closed_ms / 1000, 'unixepoch')) AS ended
+            FROM run_states WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL);
+        CREATE VIEW execution_events AS SELECT run, first_event, events FROM run_events;
+        """
+
+    private static var statusCases: String {
+        (Int32(1)...8).map { "WHEN \($0) THEN '\(Temporal.WorkflowExecutionStatus(rawValue: $0).name)'" }.joined(
+            separator: " ")
+    }
+
+    /// Copies each run that can be read whole. The table and two of its indexes each say which runs there are.
+    private static func salvage(_ source: StateDatabase, into target: StateDatabase, _ indexes: [any RunIndex.Type])
+        throws(StorageError)
+    {
+        var all = ChunkedSortedSet<UInt64>()
+        for list in ["NOT INDEXED", "INDEXED BY runs_by_end", "INDEXED BY runs_by_run_id"] {
+            try? source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) }
+        }
+        let reader = RunReader(source, group: .firstWorkflows)
+        while !all.isEmpty {
+            try target.transaction { () throws(StorageError) in
+                var writer = RunWriter(target, indexes: indexes)
+                for _ in 0..<1_000 {
+                    guard let index = all.first else { break }
+                    _ = all.remove(index)
+                    guard let (run, isRemembered) = try? reader.wholeRunToCopy(LogIndex(index)) else { continue }
+                    try writer.write(run.takeUnstored(isRemembered: isRemembered))
+                }
+                try writer.finish()
+            }
+            try target.checkpoint()
+        }
+    }
+}
+
+/// Rows that a feature keeps for each run. They change in the transaction in which the run does, on the store's thread.
+package protocol RunIndex: SendableMetatype {
+    /// - Parameter old: nil for a new run.
+    static func update(_ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase)
+        throws(StorageError)
+    static func remove(_ run: LogIndex, in database: StateDatabase) throws(StorageError)
+}
+
+extension ExecutionState {
+    /// As `run_states` has it.
+    package var listedEndMilliseconds: Int64 { status == .running ? RunTables.openMilliseconds : closedMilliseconds }
+}

@@ -1,0 +1,218 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Writes and deletes runs within one transaction, on the store's thread. It finds what has changed by the row that is there.
+package struct RunWriter {
+    private struct Counted: Hashable {
+        let namespace: Int64
+        let type: UTF8Key
+        let status: Int64
+    }
+
+    /// The events in one row of the state store, unless a single one is larger. A reader of one event reads its whole row.
+    private static let eventRowByteCountMax = 32 << 10
+
+    private let database: StateDatabase
+    private let indexes: [any RunIndex.Type]
+    private var counts: [Counted: Int64] = [:]
+    /// Of the ended runs that it has deleted.
+    private(set) var deletedCounts: [WorkflowStatus: Int] = [:]
+
+    package init(_ database: StateDatabase, indexes: [any RunIndex.Type]) {
+        (self.database, self.indexes) = (database, indexes)
+    }
+
+    // MARK: - Writing
+
+    package mutating func write(_ stored: StoredExecution) throws(StorageError) {
+        let (state, index) = (stored.state, StateValue.number(stored.index.rawValue))
+        var old: ExecutionState?
+        if stored.events.firstID > 1 {
+            // A recovery may have left the run behind.
+            guard let bytes = try database.first("SELECT state FROM run_states WHERE run = ?", [index], { $0.bytes(0) })
+            else { return }
+            old = (try? ExecutionState(stored: bytes)) ?? state
+        }
+        let isActive = state.status == .running || !state.outbox.isEmpty
+        let run = isActive ? view(of: state, stored) : nil
+        try replace(
+            old.flatMap { $0.status == .running ? view(of: $0, stored).taskRows : nil } ?? [], by: run?.taskRows ?? [])
+        if old?.status != state.status {
+            if let old { count(old, -1) }
+            count(state, 1)
+        }
+        let owner = run?.activeOwner
+        let changing: [StateValue] = [
+            .integer(stored.events.lastID), .integer(Int64(stored.historyByteCount)), .integer(stored.checkpointCount),
+            run?.wakeMilliseconds.map { .integer($0) } ?? .null, owner.map { .number($0.node.rawValue) } ?? .null,
+            owner.map { .number($0.incarnation.rawValue) } ?? .null, .integer(stored.isRemembered ? 1 : 0),
+            .bytes(state.encoded()),
+        ]
+        let end: [StateValue] = [
+            .integer(Int64(state.status.rawValue)), .integer(state.listedEndMilliseconds),
+            .number(state.closedIndex.rawValue),
+        ]
+        // SQLite rewrites the indexes of all columns that are set, also to the same value.
+        switch old?.status {
+        case nil: try database.execute(Self.insertion, [index] + Self.lasting(state) + end + changing)
+        case state.status: try database.execute(Self.change, changing + [index])
+        default: try database.execute(Self.ending, end + changing + [index])
+        }
+        if state.isDeleted, !isActive { return try delete(stored.index) }
+        try write(stored.events, of: index)
+        for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
+    }
+
+    private static let changingColumns = """
+        event_count = ?, history_bytes = ?, checkpoint_count = ?, due_ms = ?, owner = ?, owner_incarnation = ?, remembered = ?, state = ?
+        """
+    private static let insertion = "INSERT INTO run_states VALUES (?\(String(repeating: ", ?", count: 24)))"
+    private static let change = "UPDATE run_states SET \(changingColumns) WHERE run = ?"
+    private static let ending =
+        "UPDATE run_states SET status = ?, closed_ms = ?, closed_index = ?, \(changingColumns) WHERE run = ?"
+
+    private static func lasting(_ state: ExecutionState) -> [StateValue] {
+        func text(_ text: String?) -> StateValue { text.map { .text($0) } ?? .null }
+        return [
+            .integer(Int64(state.namespace)), .text(state.request.workflowID), .text(state.runID),
+            .text(state.request.workflowType?.name ?? ""), .text(state.request.taskQueue?.name ?? ""),
+            .integer(state.startedMilliseconds), .integer(state.executionMilliseconds),
+            text(state.parent?.execution.workflowID),
+            text(state.parent?.execution.runID), text(state.root?.workflowID), text(state.root?.runID),
+            text(state.ownRequestID), .integer(0),
+        ]
+    }
+
+    private func view(of state: ExecutionState, _ stored: StoredExecution) -> Execution {
+        let id = RunID(group: .firstWorkflows, index: stored.index)
+        let run = Execution(
+            of: state, id: id, eventCount: stored.events.lastID, historyByteCount: stored.historyByteCount)
+        run.workflowHash = stored.workflowHash
+        return run
+    }
+
+    private func write(_ events: EventLog.Piece, of run: StateValue) throws(StorageError) {
+        var first = events.firstID
+        while first <= events.lastID {
+            let last = events.pageEnd(from: first, byteCountMax: Self.eventRowByteCountMax)
+            try database.execute(
+                "INSERT INTO run_events VALUES (?, ?, ?)", run, .integer(first),
+                .bytes(events.part(from: first, through: last).bytes))
+            first = last + 1
+        }
+    }
+
+    private func replace(_ old: [TaskRow], by new: [TaskRow]) throws(StorageError) {
+        let kept = old.isEmpty || new.isEmpty ? [] : Set(old).intersection(new)
+        for row in old where kept.isEmpty || !kept.contains(row) {
+            try database.execute(
+                "DELETE FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND due_ms = ? AND run = ? AND event = ?",
+                row.key)
+        }
+        for row in new where kept.isEmpty || !kept.contains(row) {
+            try database.execute(
+                "INSERT OR REPLACE INTO run_tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row.key + row.content)
+        }
+    }
+
+    private mutating func count(_ state: ExecutionState, _ change: Int64) {
+        let type = UTF8Key(state.request.workflowType?.name ?? "")
+        counts[
+            Counted(namespace: Int64(state.namespace), type: type, status: Int64(state.status.rawValue)), default: 0] +=
+            change
+    }
+
+    /// Has to end the transaction.
+    package mutating func finish() throws(StorageError) {
+        let ordered = counts.ordered {
+            ($0.key.namespace, $0.key.type, $0.key.status) < ($1.key.namespace, $1.key.type, $1.key.status)
+        }
+        for (counted, change) in ordered where change != 0 {
+            let key: [StateValue] = [.integer(counted.namespace), .text(counted.type.text), .integer(counted.status)]
+            try database.execute(
+                "INSERT INTO run_counts VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count",
+                key + [.integer(change)])
+            guard change < 0 else { continue }
+            try database.execute(
+                "DELETE FROM run_counts WHERE namespace = ? AND type = ? AND status = ? AND count = 0", key)
+        }
+        counts = [:]
+    }
+
+    // MARK: - Deleting
+
+    /// What one transaction may still delete.
+    struct Budget {
+        var runCount: Int
+        var byteCount: Int64 = 64 << 20
+
+        var isSpent: Bool { runCount <= 0 || byteCount <= 0 }
+    }
+
+    /// Deletes ended runs, the oldest first. Returns when the oldest one that stays has ended; nil when none stays.
+    mutating func deleteRuns(of namespace: Namespace.Number, endedBefore milliseconds: Int64, _ budget: inout Budget)
+        throws(StorageError) -> Int64?
+    {
+        let number = StateValue.integer(Int64(namespace))
+        try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", [number, .integer(milliseconds)], &budget)
+        return try RunReader(database, group: .firstWorkflows).oldestEnd(in: namespace)
+    }
+
+    /// Deletes what is left of deleted namespaces.
+    mutating func deleteNamespaces(_ budget: inout Budget) throws(StorageError) {
+        while !budget.isSpent,
+            let number = try database.first("SELECT number FROM namespaces WHERE record IS NULL", [], { $0.integer(0) })
+        {
+            try delete("namespace = ?", [.integer(number)], &budget)
+            guard !budget.isSpent else { return }
+            try database.execute(
+                """
+                DELETE FROM run_tasks WHERE (namespace, queue, kind, due_ms, run, event) IN
+                (SELECT namespace, queue, kind, due_ms, run, event FROM run_tasks WHERE namespace = ? LIMIT ?)
+                """, .integer(number), .integer(Int64(10 * budget.runCount)))
+            budget.runCount -= 1 + Int(try database.number("SELECT changes()")) / 10
+            if !budget.isSpent { try database.execute("DELETE FROM namespaces WHERE number = ?", .integer(number)) }
+        }
+    }
+
+    private mutating func delete(_ condition: String, _ values: [StateValue], _ budget: inout Budget)
+        throws(StorageError)
+    {
+        var runs: [(index: LogIndex, byteCount: Int64)] = []
+        try database.each(
+            "SELECT run, history_bytes FROM run_states INDEXED BY runs_by_end WHERE \(condition) ORDER BY closed_ms LIMIT ?",
+            values + [.integer(Int64(max(0, budget.runCount)))]
+        ) { runs.append((LogIndex($0.number(0)), $0.integer(1))) }
+        for run in runs where !budget.isSpent {
+            try delete(run.index)
+            budget = Budget(runCount: budget.runCount - 1, byteCount: budget.byteCount - run.byteCount)
+        }
+    }
+
+    private mutating func delete(_ run: LogIndex) throws(StorageError) {
+        let index = StateValue.number(run.rawValue)
+        let row = try database.first(
+            "SELECT namespace, type, status, workflow_id, closed_ms FROM run_states WHERE run = ?", [index]
+        ) {
+            (
+                counted: Counted(namespace: $0.integer(0), type: UTF8Key($0.text(1)), status: $0.integer(2)),
+                id: $0.text(3), end: $0.integer(4)
+            )
+        }
+        guard let row else { return }
+        try database.execute("DELETE FROM run_states WHERE run = ?", index)
+        try database.execute("DELETE FROM run_events WHERE run = ?", index)
+        // The run before it must not become the newest of its workflow: replicas delete at different times.
+        try database.execute(
+            """
+            UPDATE run_states SET superseded = 1 WHERE run = (SELECT run FROM run_states INDEXED BY runs_by_workflow
+            WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms <= ?3 AND run < ?4 ORDER BY closed_ms DESC, run DESC LIMIT 1)
+            """, .integer(row.counted.namespace), .text(row.id), .integer(row.end), index)
+        for other in indexes { try other.remove(run, in: database) }
+        counts[row.counted, default: 0] -= 1
+        let status = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.counted.status))
+        if status != .running { deletedCounts[status.workflowStatus, default: 0] += 1 }
+    }
+}

@@ -21,7 +21,7 @@ final class Conversion: GroupService {
 
     private var former: (any FormerRuns)? { machine.engine.formerRuns }
     private var isNeeded: Bool { former.map { $0.takesStarts || $0.runCount > 0 } ?? false }
-    private var leftCount: Int { (former?.runCount ?? 0) + machine.engine.unconvertedRunCount }
+    private var leftCount: Int { former?.runCount ?? 0 }
 
     func tick() {
         guard isNeeded, !isInFlight, group.protocolLevel >= Version.engineLevel, group.leader != .none,
@@ -55,7 +55,7 @@ final class Conversion: GroupService {
         group.readBarrier { [self] result in
             if case .failure(let error) = result { return call.fail(error) }
             // The pause keeps a client that asks in a loop from printing a line for each request.
-            _ = group.node.clock.schedule(after: isNeeded || leftCount > 0 ? .milliseconds(500) : 0) { [self] in
+            _ = group.node.clock.schedule(after: isNeeded ? .milliseconds(500) : 0) { [self] in
                 call.respond(UpgradeResponse(left: UInt64(max(leftCount, isNeeded ? 1 : 0))))
             }
         }

@@ -15,7 +15,7 @@ final class LegacyRuns {
     private var ended: Deque<LogIndex> = []
     private var endedByteCount = 0
     private(set) var byteCount = 0
-    /// What the store lacks: runs that have changed or were evicted, and runs that were converted.
+    /// What the store lacks: runs that have changed, and runs that were converted.
     var changed: [LogIndex: WorkflowRun] = [:]
     var handedOver: [LogIndex] = []
 
@@ -209,9 +209,9 @@ final class LegacyRuns {
         while ended.count > 1, ended.count > limits.endedCountMax || endedByteCount > byteCountMax,
             !mayStartAgain(ended.first, engine), let run = removeNext()
         {
-            changed[run.id.index] = run
-            engine.unconvertedRunCount += 1
-            engine.hasOlderRunsInStore = true
+            changed[run.id.index] = nil
+            handedOver.append(run.id.index)
+            engine.store(forgotten: Execution(converting: run))
         }
     }
 

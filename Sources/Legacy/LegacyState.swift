@@ -23,7 +23,7 @@ package final class LegacyState: Feature, FormerRuns {
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
         engine.formerRuns = self
         guard let stored else { return }
-        takesStarts = stored.schemaVersion < EngineTables.convertedSchemaVersion
+        takesStarts = try stored.database.number("SELECT count(*) FROM former_starts") > 0
         try load(from: stored.database, into: engine)
         detachIfConverted(from: engine)
     }
@@ -37,9 +37,6 @@ package final class LegacyState: Feature, FormerRuns {
     private func detachIfConverted(from engine: ExecutionMachine) {
         if !takesStarts, runs.all.isEmpty, engine.settings != nil { engine.formerRuns = nil }
     }
-
-    /// The commands of release 0.1.0 come through the hook.
-    package func apply(_: ExecutionCommand, at _: Int64, in _: ExecutionMachine) -> ExecutionResult? { nil }
 
     package func hasSameState(as other: any Component) -> Bool {
         (other as? LegacyState).map { (runCount, byteCount) == ($0.runCount, $0.byteCount) } ?? false

@@ -5,11 +5,8 @@ import RaftoralModel
 import RaftoralStorage
 import RaftoralWorkflows
 
-// The tables of release 0.1.0. Until the cluster has left protocol level 2, that release must be able to read them.
+// The tables of release 0.1.0. They have its runs until the log has converted them.
 extension LegacyState {
-    /// Ended runs that one batch converts in the store.
-    private static let storedRunCountPerBatchMax = 500
-
     package static var tables: Tables {
         var tables = Tables(
             creation: """
@@ -20,11 +17,12 @@ extension LegacyState {
                 CREATE TABLE IF NOT EXISTS answers (
                     sequence INTEGER PRIMARY KEY, kind_code INTEGER NOT NULL, request_id TEXT NOT NULL,
                     flag INTEGER NOT NULL, revision INTEGER NOT NULL);
+                CREATE TABLE IF NOT EXISTS former_starts (only INTEGER PRIMARY KEY CHECK (only = 1));
                 """,
             removal: """
                 DELETE FROM records WHERE run IN (SELECT run FROM runs WHERE remembered = 1);
                 DELETE FROM traces WHERE run IN (SELECT run FROM runs WHERE remembered = 1);
-                DELETE FROM runs WHERE remembered = 1; DELETE FROM answers;
+                DELETE FROM runs WHERE remembered = 1; DELETE FROM answers; DELETE FROM former_starts;
                 """)
         tables.describeInBackup = { database throws(StorageError) in
             try database.run(
@@ -33,30 +31,31 @@ extension LegacyState {
         return tables
     }
 
-    private static let deletions = ["runs", "records", "traces"].map { "DELETE FROM \($0) WHERE run = ?" }
+    package static func migrate(_ database: StateDatabase, indexes: [any RunIndex.Type], report: (String) -> Void)
+        throws(StorageError)
+    {
+        try StoreMigration(database: database, indexes: indexes).perform(report: report)
+    }
+
+    /// The one row of this table says that Swift runs still begin in the former format.
+    static let takingStarts = "INSERT OR IGNORE INTO former_starts VALUES (1)"
+    static let deletions = ["runs", "records", "traces"].map { "DELETE FROM \($0) WHERE run = ?" }
 
     // MARK: - Writing
-
-    package func wantsStoring(_ engine: ExecutionMachine) -> Bool {
-        engine.unconvertedRunCount > 0 && engine.formerRuns == nil
-    }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         if isInStore || batch.replacesMachine {
             fillRuns(&batch)
             fillAnswers(&batch)
+            batch.execute(takesStarts && engine.formerRuns != nil ? Self.takingStarts : "DELETE FROM former_starts")
         }
         isInStore = engine.formerRuns != nil
-        if isInStore, takesStarts { batch.schemaVersion = engine.settings == nil && engine.runCount == 0 ? 1 : 3 }
-        guard wantsStoring(engine) else { return }
-        engine.unconvertedRunCount = max(0, engine.unconvertedRunCount - Self.storedRunCountPerBatchMax)
-        batch.perform { [group = engine.group] database throws(StorageError) in try Self.convertRuns(database, group) }
     }
 
     private func fillRuns(_ batch: inout StateBatch) {
         if batch.replacesMachine { runs.changed.merge(runs.all) { $1 } }
         for (index, run) in runs.changed.ordered(by: { $0.key < $1.key }) {
-            for row in SwiftRunRows.statements(run, isInMemory: runs.all[index] != nil, prefix: "") {
+            for row in SwiftRunRows.statements(run, prefix: "") {
                 batch.execute(row.sql, row.values)
             }
             guard let trace = run.trace else { continue }
@@ -85,30 +84,6 @@ extension LegacyState {
         batch.execute("UPDATE head SET first_answer = ?", .number(answers.first))
     }
 
-    /// Moves evicted runs into the engine's tables, one at a time. A row that is no valid run stays, and backups show it.
-    private static func convertRuns(_ database: StateDatabase, _ group: GroupID) throws(StorageError) {
-        var (last, convertedCount): (Int64, Int) = (0, 0)
-        while convertedCount < storedRunCountPerBatchMax {
-            var next: Int64?
-            try database.each(
-                "SELECT run FROM runs WHERE remembered = 0 AND run > ? ORDER BY run LIMIT 1", [.integer(last)]
-            ) {
-                next = $0.integer(0)
-            }
-            guard let next else { return }
-            last = next
-            let index = StateValue.integer(next)
-            guard let run = try read(where: "run = ?", [index], database, group).first.flatMap({ try? $0.get() }) else {
-                continue
-            }
-            convertedCount += 1
-            for row in EngineTables.statements(Execution(converting: run).takeUnstored(), isInMemory: false) {
-                try database.execute(row.sql, row.values)
-            }
-            for sql in deletions { try database.execute(sql, index) }
-        }
-    }
-
     // MARK: - Reading
 
     func load(from database: StateDatabase, into engine: ExecutionMachine) throws {
@@ -123,14 +98,10 @@ extension LegacyState {
             answers.remember(.init(kind: kind, id: UTF8Key(row.text(2))), answer, countMax: .max)
         }
         firstUnstoredAnswer = answers.end
-        engine.unconvertedRunCount = Int(try database.number("SELECT count(*) FROM runs")) - runCount
-        engine.hasOlderRunsInStore =
-            try engine.unconvertedRunCount > 0
-            || database.number("SELECT EXISTS (SELECT 1 FROM executions WHERE remembered = 0)") == 1
     }
 
     /// Runs with their records, in the order of their starts.
-    private static func read(
+    static func read(
         where condition: String, _ values: [StateValue], _ database: StateDatabase, _ group: GroupID
     ) throws(StorageError) -> [Result<WorkflowRun, any Error>] {
         var found: [Result<WorkflowRun, any Error>] = []

@@ -3,6 +3,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralModel
 import RaftoralRuntime
+import RaftoralStorage
 import RaftoralWorkflows
 
 // What the simulator and its tests see of a node.
@@ -18,11 +19,52 @@ extension Node {
 
     public func observedTerm(of index: LogIndex, in group: GroupID) -> Term? { cluster.term(of: index, in: group) }
 
-    /// Whether the group has the same state on the other node. Runs that ended at `compared` or before are not compared again.
+    /// Whether the group has the same state on the other node, in memory or in the store. With `compared`, only the runs that either
+    /// node has in memory count, except those that ended at this index or before.
     public func hasSameState(as other: Node, in group: GroupID, compared: LogIndex = 0) -> Bool {
-        group == .membership
-            ? cluster.membership == other.cluster.membership
-            : workflows.engine.hasSameState(as: other.workflows.engine, compared: compared)
+        guard group != .membership else { return cluster.membership == other.cluster.membership }
+        guard workflows.engine.hasSameState(as: other.workflows.engine) else { return false }
+        var indexes: Set<LogIndex> = []
+        for node in [self, other] {
+            indexes.formUnion(
+                node.workflows.engine.cache.runs.filter { $0.isRunning || $0.state.closedIndex > compared }.map(
+                    \.id.index))
+            guard compared == 0 else { continue }
+            indexes.formUnion((try? node.inspect { try $0.indexes(where: "1") }) ?? [])
+        }
+        return indexes.ordered().allSatisfy { index in
+            // A disk that fails at the moment says nothing about the state.
+            do {
+                let (mine, theirs) = (try wholeRun(.index(index)), try other.wholeRun(.index(index)))
+                return mine?.wholeState == theirs?.wholeState && mine?.history.bytes == theirs?.history.bytes
+            } catch { return error is StorageError }
+        }
+    }
+
+    private func inspect<Output>(_ query: (RunReader) throws -> Output) throws -> Output {
+        let result = try cluster.inspectStore { database in
+            Result { try query(RunReader(database, group: workflows.group.id)) }
+        }
+        guard let result else { throw StorageError.closed }
+        return try result.get()
+    }
+
+    /// With its whole history. Looking changes nothing of the cache.
+    private func wholeRun(_ name: RunName) throws -> Execution? {
+        let engine = workflows.engine
+        var found = engine.cache.peek(name)
+        if found == nil, !engine.cache.isAbsent(name), let index = try inspect({ try $0.index(of: name) }) {
+            found = try engine.cache.peek(.index(index)) ?? inspect { try $0.run(index) }
+        }
+        guard let run = found,
+            engine.exists(run, in: engine.namespaces[number: run.state.namespace], at: engine.newestMilliseconds)
+        else { return nil }
+        guard !run.history.isWhole else { return run }
+        let events = try inspect { try $0.events(of: run.id.index, from: 1, byteCountMax: .max) }
+        guard let history = run.with(events, { run.history.isWhole ? run.history.bytes : nil }) else {
+            throw ImpossibleContent("the store lacks events of run \(run.id)")
+        }
+        return try Execution(of: run.wholeState, id: run.id, history: history)
     }
 
     public func observedCount(in group: GroupID) -> (runs: Int, variables: Int) {
@@ -35,11 +77,16 @@ extension Node {
 
     /// A Swift run with all of its checkpoints.
     public func observedRun(_ id: RunID) -> WorkflowRun? {
-        observedExecutions(of: id.group)?.run(id.index)?.wholeFunction
+        id.group == workflows.group.id ? (try? wholeRun(.index(id.index)))?.wholeFunction : nil
     }
 
     public func observedNewestRun(workflowID: String, in group: GroupID) -> WorkflowRun? {
-        observedExecutions(of: group)?.run(workflowID: workflowID)?.function
+        group == workflows.group.id ? observedExecution(workflowID: workflowID)?.function : nil
+    }
+
+    /// Of the default namespace, with its whole history. The newest run of the workflow, when no run id is given.
+    public func observedExecution(workflowID: String, runID: String = "") -> Execution? {
+        try? wholeRun(RunName(workflowID: workflowID, runID: runID, in: 0))
     }
 
     public func observedExecutions(of group: GroupID) -> ExecutionMachine? {

@@ -16,6 +16,7 @@ public final class Node {
     /// Each line adds the commands, tables, calls and jobs of one feature.
     static let features: [any Feature.Type] = [
         Visibility.self,
+        NamespaceManagement.self,
         LegacyState.self,
     ]
 
@@ -43,20 +44,27 @@ public final class Node {
         report: @escaping (StartEvent) -> Void = { _ in }
     ) async throws(NodeError) -> Node {
         var node: Node?
+        let machines = machines(configuration) { logger.notice("\($0)") }
         _ = try await Cluster.start(
-            configuration, environment: environment, machines: machines(configuration), logger: logger, report: report
+            configuration, environment: environment, machines: machines, logger: logger, report: report
         ) { node = Node($0, registry: registry) }
         guard let node else { throw .stopped }
         return node
     }
 
     /// For the commands that read the data of a stopped node.
-    package static func machines(limits: Limits = Limits()) -> StateMachines {
-        machines(NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "", limits: limits))
+    /// - Parameter report: hears how far the migration of a store has come.
+    package static func machines(limits: Limits = Limits(), report: @escaping @Sendable (String) -> Void = { _ in })
+        -> StateMachines
+    {
+        machines(
+            NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "", limits: limits), report: report)
     }
 
-    private static func machines(_ configuration: NodeConfiguration) -> StateMachines {
-        EngineMachine.machines(features: features, configuration)
+    private static func machines(_ configuration: NodeConfiguration, report: @escaping @Sendable (String) -> Void)
+        -> StateMachines
+    {
+        EngineMachine.machines(features: features, configuration, report: report)
     }
 
     /// Leaves in order: no new calls, leadership handed over, calls in flight finished, all within `grace`.
@@ -95,6 +103,6 @@ public final class Node {
 }
 
 extension ClusterRestore.Outcome {
-    /// The runs that are in memory, and the variables.
+    /// The runs and the variables.
     package var counts: (runs: Int, variables: Int) { (machine as? EngineMachine)?.counts ?? (0, 0) }
 }

@@ -32,7 +32,7 @@ final class SimulatedWorkers {
     }
 
     func check(_ node: Node?) {
-        if let machine = node?.observedExecutions(of: .firstWorkflows) { client.check(machine) }
+        if let node { client.check(node) }
     }
 
     func end() {

@@ -341,7 +341,7 @@ final class Simulation {
         var configuration = NodeConfiguration(
             address: member.address, dataDirectory: "/data", bootstrap: isFirst,
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
-            limits: limits)
+            limits: limits(of: member.slot))
         configuration.repairsFromPeers = isRepairing
         // What an older copy says to be durable is less than the node has promised.
         configuration.observer = isStartingCopy(member) && !isRepairing ? nil : checker
@@ -351,7 +351,7 @@ final class Simulation {
     }
 
     /// Small, so that snapshots, segments and windows come to their ends often.
-    private var limits: Limits {
+    private func limits(of slot: Int) -> Limits {
         var limits = Limits()
         limits.log.segmentByteCount = 64 << 10
         limits.log.recordByteCountMax = 32 << 10
@@ -376,9 +376,17 @@ final class Simulation {
         limits.workflow.payloadByteCountMax = 16 << 10
         limits.workflow.variableValueByteCountMax = 16 << 10
         limits.workflow.historyByteCountPerRunMax = 64 << 10
-        let isFilled = profile.scenarios.contains(.fullCluster)
-        limits.workflow.stateByteCountMax = isFilled ? FullClusterScenario.stateByteCountMax : 8 << 20
-        limits.workflow.endedByteCountMax = min(4 << 20, limits.workflow.stateByteCountMax / 4 * 3)
+        limits.workflow.stateByteCountMax = 8 << 20
+        limits.workflow.endedByteCountMax = 4 << 20
+        limits.workflow.retentionMillisecondsMin = RetentionScenario.retentionMilliseconds
+        limits.state.cacheByteCount = 1 << 20
+        limits.state.journalByteCountMax = 256 << 10
+        // What a node has in memory is its own matter, so each has another cache. Most are tiny.
+        var cache = SeededRandom(seed: options.seed &+ UInt64(slot))
+        guard cache.draw(0...3) > 0 else { return limits }
+        limits.workflow.cachedRunCountMax = cache.pick([0, 1, 4, 16]) ?? 0
+        limits.workflow.cachedHistoryByteCountMax = cache.pick([0, 500, 4_000]) ?? 0
+        limits.node.queuedTaskCountPerQueueMax = cache.pick([1, 2, 8]) ?? 1
         return limits
     }
 

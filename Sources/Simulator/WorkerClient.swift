@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+@_spi(Simulation) import RaftoralNode
 import RaftoralTemporalMessages
 import RaftoralTransport
 
@@ -198,13 +199,13 @@ final class WorkerClient {
     }
 
     /// Every acknowledged run is there, once, with the history that its client read.
-    func check(_ machine: ExecutionMachine) {
+    func check(_ node: Node) {
         for started in runs where !started.runID.isEmpty {
-            guard let run = machine.run(workflowID: started.workflowID, runID: started.runID) else {
+            guard let run = node.observedExecution(workflowID: started.workflowID, runID: started.runID) else {
                 checker.fail("nothing acknowledged is lost", "\(started.workflowID), run \(started.runID), is gone")
                 return
             }
-            if let newest = machine.run(workflowID: started.workflowID), newest !== run {
+            if let newest = node.observedExecution(workflowID: started.workflowID), newest.id != run.id {
                 checker.fail(
                     "a request starts one run",
                     "\(started.workflowID) has the runs \(started.runID) and \(newest.execution.runID)")

@@ -45,8 +45,8 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Run only the scenarios that check the liveness of Temporal workflows, without pauses.")
     var onlyScenarios = false
 
-    @Flag(help: "Give the cluster little memory, and fill it again and again.")
-    var full = false
+    @Flag(help: "Play only the scenario in which ended runs expire.")
+    var onlyRetention = false
 
     @Option(help: "Processes that run seeds at the same time. (default: one for each core)")
     var jobs: Int?
@@ -123,7 +123,7 @@ struct SimulatorCommand: ParsableCommand {
             options.profile?.scenarios = ScenarioKind.ordinary
         }
         if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }
-        if full { options.playOnly([.fullCluster]) }
+        if onlyRetention { options.playOnly([.retention]) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }
         if events { options.traceSink = { say($0) } }
@@ -163,7 +163,7 @@ struct SimulatorCommand: ParsableCommand {
         if !workers { flags.append("--no-workers") }
         if onlyWorkers { flags.append("--only-workers") }
         if onlyScenarios { flags.append("--only-scenarios") }
-        if full { flags.append("--full") }
+        if onlyRetention { flags.append("--only-retention") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }
         if minimise { flags.append("--minimise") }

@@ -17,11 +17,11 @@ final class ScenarioTests: XCTestCase {
         }
     }
 
-    func testAFullClusterRecoversThroughCrashes() {
+    func testRunsExpireThroughCrashes() {
         var options = SimulationOptions(seed: 2)
         options.faultSeconds = 8
         options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 1]
-        options.playOnly([.fullCluster])
+        options.playOnly([.retention])
         let outcome = simulate(options)
         XCTAssertNil(outcome.violation)
         XCTAssertGreaterThan(outcome.statistics.scenarios, 0)

@@ -18,11 +18,12 @@ public enum ScenarioKind: Sendable {
     case stickyQueue
     /// A queue with a rate has tasks of an ended run.
     case rate
-    /// Starts fill the cluster. The nodes get too little memory for any other client.
-    case fullCluster
+    /// Ended runs of a namespace expire, and the namespace is deleted.
+    case retention
 
-    /// Those that can share a cluster with other clients.
-    public static let ordinary: [ScenarioKind] = [.queries, .signals, .updates, .polls, .stickyQueue, .rate]
+    public static let ordinary: [ScenarioKind] = [
+        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention,
+    ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
         switch self {
@@ -32,7 +33,7 @@ public enum ScenarioKind: Sendable {
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
         case .rate: RateScenario(client)
-        case .fullCluster: FullClusterScenario(client)
+        case .retention: RetentionScenario(client)
         }
     }
 }

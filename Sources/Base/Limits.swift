@@ -251,7 +251,6 @@ public struct NodeLimits: Sendable {
     public var replayedStoreEntryCount: UInt64 = 2_000
     /// Applied entries that the state store lacks. Beyond this, commands and the leader's entries wait for the store.
     public var unstoredEntryCountMax: UInt64 = 200_000
-    /// The same in bytes of entries.
     /// The same in bytes of entries. As many may wait to be applied.
     public var unstoredByteCountMax: UInt64 = 128 << 20
     /// Entries that stay in the log behind the state store, for followers that are a little behind.

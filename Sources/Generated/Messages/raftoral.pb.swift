@@ -1821,7 +1821,6 @@ extension TerminateWorkflowResponse: ProtobufMessage {
     }
 }
 
-/// Sends a signal to a run, which keeps it until it waits for one of this name.
 public struct DeleteWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id. Name the run when the call may be repeated.
@@ -1889,6 +1888,7 @@ extension DeleteWorkflowResponse: ProtobufMessage {
     }
 }
 
+/// Sends a signal to a run, which keeps it until it waits for one of this name.
 public struct SignalWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
@@ -3233,7 +3233,6 @@ extension BeginBackupResponse: ProtobufMessage {
     }
 }
 
-/// Asks for the bytes of a backup from a place on.
 public struct GetBackupProgressRequest: WireMessage {
     public init() {
     }
@@ -3296,6 +3295,7 @@ extension GetBackupProgressResponse: ProtobufMessage {
     }
 }
 
+/// Asks for the bytes of a backup from a place on.
 public struct ReadBackupRequest: WireMessage {
     public var backupID: UInt64
     public var offset: UInt64

@@ -1057,9 +1057,6 @@ struct  Raftoral__TerminateWorkflowResponse
     , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED }
 
 
-/*
- * Sends a signal to a run, which keeps it until it waits for one of this name.
- */
 struct  Raftoral__DeleteWorkflowRequest
 {
   ProtobufCMessage base;
@@ -1087,6 +1084,9 @@ struct  Raftoral__DeleteWorkflowResponse
      }
 
 
+/*
+ * Sends a signal to a run, which keeps it until it waits for one of this name.
+ */
 struct  Raftoral__SignalWorkflowRequest
 {
   ProtobufCMessage base;
@@ -1698,9 +1698,6 @@ struct  Raftoral__BeginBackupResponse
     , 0, 0, 0, 0, 0 }
 
 
-/*
- * Asks for the bytes of a backup from a place on.
- */
 struct  Raftoral__GetBackupProgressRequest
 {
   ProtobufCMessage base;
@@ -1724,6 +1721,9 @@ struct  Raftoral__GetBackupProgressResponse
     , 0, 0 }
 
 
+/*
+ * Asks for the bytes of a backup from a place on.
+ */
 struct  Raftoral__ReadBackupRequest
 {
   ProtobufCMessage base;

@@ -121,6 +121,10 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         switch command {
+        // The cluster has level 7 a moment before the engine has.
+        case .registerNamespace where !rules.readsStore, .updateNamespace where !rules.readsStore,
+            .delete where !rules.readsStore:
+            throw .outdated
         case .start(let start): return try apply(start, &change)
         case .signal(let signal):
             let found = try find(signal.request.workflowExecution)

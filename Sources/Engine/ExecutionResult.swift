@@ -59,6 +59,6 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case namespaceNotFound(String)
     case namespaceExists(String)
     case namespaceDeprecated(String)
-    /// What the command says about forgotten runs may not be true any more: whoever proposed it has to look again.
+    /// The command was made for another state, such as one with fewer forgotten runs: whoever proposed it has to look again.
     case outdated
 }

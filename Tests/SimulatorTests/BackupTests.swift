@@ -90,27 +90,22 @@ final class BackupTests: XCTestCase {
         }
     }
 
-    /// The ended runs that a backup holds, the machine's own and those that only the store knew, by workflow.
+    /// The runs that a backup holds.
     private func endedRuns(in file: [UInt8]) throws -> [String] {
         let disk = FaultDisk(seed: 8)
         disk.setContents("/opened/1.state", file)
-        let (remembered, forgotten) = try storedRuns(in: "/opened", on: disk)
-        XCTAssertEqual(forgotten.count, 4)
-        return (remembered + forgotten).map { "\($0.workflowID) \($0.status)" }.sorted()
+        return try storedRuns(in: "/opened", on: disk)
     }
 
     /// From backup to backup, over two restores.
-    func test_runsThatTheMachineHasForgottenAreRestored() throws {
+    func test_runsThatHaveLeftMemoryAreRestored() throws {
         var node = TestMachine(disk: FaultDisk(seed: 5))
         SampleWorkflows.register(in: &node.registry)
         guard case .success = node.start() else { return XCTFail(node.outcomeText) }
-        try node.completeAndForget((0..<6).map { "run-\($0)" })
-        let expected = (0..<6).map { "run-\($0) Completed" }
+        try node.completeAndEvict((0..<6).map { "run-\($0)" })
+        let expected = (0..<6).map { "run-\($0) 2" }
         for round in 0..<3 {
-            XCTAssertEqual(
-                node.node?.observedCount(in: .firstWorkflows).runs, 2, "the machine has forgotten four")
-            let forgotten = node.node?.workflows.engine.newestForgotten ?? 0
-            XCTAssertGreaterThan(forgotten, 0, "it knows that there are others")
+            XCTAssertEqual(node.node?.observedCount(in: .firstWorkflows).runs, 6)
             let file = try fetch(node, try begin(node))
             XCTAssertEqual(try endedRuns(in: file), expected, "round \(round)")
             node.shutDown()

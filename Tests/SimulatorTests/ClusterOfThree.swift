@@ -17,12 +17,14 @@ class ClusterOfThree: XCTestCase {
     /// What all machines know.
     var registry: WorkflowRegistry { WorkflowRegistry() }
     var limits: Limits { TestMachine.limits }
+    var protocolLevel: UInt32 { Version.protocolLevel }
 
     override func setUp() {
         for host in ["n1", "n2", "n3"] {
             let machine = TestMachine(disk: FaultDisk(seed: 3), network: network, host: host)
             machine.registry = registry
             machine.limits = limits
+            machine.protocolLevel = protocolLevel
             let started = machine.start(peers: machines.first.map { [$0.address] } ?? [])
             guard case .success = started else { return XCTFail(machine.outcomeText) }
             machines.append(machine)

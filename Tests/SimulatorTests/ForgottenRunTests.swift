@@ -11,8 +11,13 @@ import XCTest
 @testable import RaftoralSimulator
 @testable import RaftoralWorkflows
 
-/// Ended workflows that the machine has forgotten: it remembers two here.
-final class ForgottenRunTests: ClusterOfThree {
+/// The same while a member runs release 0.2.0: entries find only the last two ended runs here.
+final class ForgottenRunAtLevel6Tests: ForgottenRunTests {
+    override var protocolLevel: UInt32 { 6 }
+}
+
+/// Ended workflows that have left memory.
+class ForgottenRunTests: ClusterOfThree {
     private typealias Path = TemporalWorkflowServicePath
 
     private lazy var caller = TestCaller(of: machines[0], network)
@@ -96,8 +101,7 @@ final class ForgottenRunTests: ClusterOfThree {
         try start("last")
         try terminate("last")
         let workflows = try XCTUnwrap(machines[0].node?.workflows)
-        waitUntil("most are forgotten") { workflows.engine.run(workflowID: "w3") == nil }
-        XCTAssertNotNil(workflows.engine.run(workflowID: "last"))
+        waitUntil("the first has left memory") { workflows.engine.run(workflowID: "w0") == nil }
 
         let described: Temporal.DescribeWorkflowExecutionResponse = try ask(
             Path.describeWorkflowExecution,
@@ -111,7 +115,7 @@ final class ForgottenRunTests: ClusterOfThree {
                 historyEventFilterType: .closeEvent))
         XCTAssertFalse(history.history.isEmpty)
 
-        let all = ["last", "w4", "w3", "w2", "w1", "w0", "open"]
+        let all = ["open", "last", "w4", "w3", "w2", "w1", "w0"]
         XCTAssertEqual(try list(), all)
         XCTAssertEqual(try list(pageSize: 2), all)
         XCTAssertEqual(try list("ExecutionStatus = 'Running'"), ["open"])
@@ -166,12 +170,14 @@ final class ForgottenRunTests: ClusterOfThree {
             try start(id)
             try terminate(id)
         }
-        XCTAssertEqual(events("w").isEmpty, !keepsLastRun)
+        if protocolLevel == 6 {
+            XCTAssertEqual(machines[0].node?.workflows.engine.run(workflowID: "w") == nil, !keepsLastRun)
+        }
         return first.runID
     }
 
     private func events(_ id: String) -> [Temporal.EventType] {
-        guard let history = machines[0].node?.workflows.engine.run(workflowID: id)?.history else {
+        guard let history = machines[0].node?.observedExecution(workflowID: id)?.history else {
             return []
         }
         return (1...history.count).compactMap { history.event($0)?.eventType }
@@ -191,7 +197,7 @@ final class ForgottenRunTests: ClusterOfThree {
         XCTAssertEqual(
             events("parent").suffix(3),
             [.childWorkflowExecutionStarted, .startChildWorkflowExecutionFailed, .childWorkflowExecutionStarted])
-        XCTAssertEqual(events("w"), [])
+        XCTAssertEqual(events("w").last, .workflowExecutionTerminated)
     }
 
     func test_aForgottenRunIsResetWithTheSignalsOfItsSuccessors() throws {
@@ -205,7 +211,7 @@ final class ForgottenRunTests: ClusterOfThree {
     }
 
     func test_aResetInPiecesSurvivesTheLossOfNodesBetweenThem() throws {
-        let first = try forgetAChain(signalCount: 100)
+        let first = try forgetAChain(signalCount: 100, keepsLastRun: protocolLevel > 6)
         let request = Temporal.ResetWorkflowExecutionRequest(
             workflowExecution: .init(workflowID: "w", runID: first), workflowTaskFinishEventID: 4)
         let leader = try leader()
@@ -224,6 +230,7 @@ final class ForgottenRunTests: ClusterOfThree {
         for place in others {
             machines[place] = TestMachine(
                 disk: machines[place].disk, network: network, host: machines[place].loop.host)
+            machines[place].protocolLevel = protocolLevel
             _ = machines[place].start(peers: [proposer.address], untilItLeads: false)
         }
         waitUntil("all have applied the reset") { answer != nil && self.areEqual() }
@@ -250,14 +257,14 @@ final class ForgottenRunTests: ClusterOfThree {
         _ = try beginReset(of: forgetAChain(signalCount: 30, keepsLastRun: true))
         try start("b")
         try terminate("b")
-        XCTAssertEqual(events("w"), [])
+        XCTAssertEqual(events("w").last, .workflowExecutionTerminated)
         waitUntil("it is reset") { self.events("w").count { $0 == .workflowExecutionSignaled } == 30 }
     }
 
     func test_piecesOfACancelledResetExpireInAnIdleCluster() throws {
-        let machine = try beginReset(of: forgetAChain(signalCount: 30))
+        let machine = try beginReset(of: forgetAChain(signalCount: 30, keepsLastRun: protocolLevel > 6))
         caller.end()
         waitUntil("they are dropped") { machine.resetPieces.all.isEmpty }
-        XCTAssertEqual(events("w"), [])
+        XCTAssertEqual(events("w").last, .workflowExecutionTerminated)
     }
 }

@@ -67,8 +67,8 @@ final class RecoveryTests: XCTestCase {
         checkServes(disk)
     }
 
-    /// From one recovery to the next, also those that were forgotten after the store's newest batch.
-    func test_runsThatTheMachineHasForgottenComeAlong() throws {
+    /// From one recovery to the next, also those that have ended after the store's newest batch.
+    func test_runsThatHaveLeftMemoryComeAlong() throws {
         let disk = FaultDisk(seed: 5)
         var expected: [String] = []
         for round in 0..<3 {
@@ -76,15 +76,31 @@ final class RecoveryTests: XCTestCase {
             SampleWorkflows.register(in: &node.registry)
             guard case .success = node.start() else { return XCTFail(node.outcomeText) }
             let ids = (0..<6).map { "run-\(round)-\($0)" }
-            try node.completeAndForget(ids, earlier: round)
+            try node.completeAndEvict(ids)
             expected += ids
             node.end()
             _ = try XCTUnwrap(TestMachine(disk: disk).recover(seed: UInt64(round))).get()
         }
-        let found = try storedRuns(in: "/data/state.3", on: disk)
-        // The machine remembers the two newest ones.
-        XCTAssertEqual(found.forgotten.map(\.workflowID).sorted(), Array(expected.dropLast(2)))
-        XCTAssertEqual(found.remembered.map(\.workflowID).sorted(), Array(expected.suffix(2)))
+        XCTAssertEqual(try storedRuns(in: "/data/state.3", on: disk), expected.map { "\($0) 2" })
+    }
+
+    func test_aDamagedPageCostsOnlyTheRunsOnIt() throws {
+        let disk = FaultDisk(seed: 5)
+        let node = TestMachine(disk: disk)
+        SampleWorkflows.register(in: &node.registry)
+        guard case .success = node.start() else { return XCTFail(node.outcomeText) }
+        try node.completeAndEvict((10..<50).map { "run-\($0)" })
+        node.end()
+        let file = "/data/state/1.state"
+        var counts: Set<Int> = []
+        for page in stride(from: 4096, to: try XCTUnwrap(disk.contents(file)).count, by: 4096) {
+            let damaged = disk.copy()
+            damaged.flip(file, at: UInt64(page + 100), mask: 1)
+            guard case .success? = TestMachine(disk: damaged).recover() else { continue }
+            counts.insert(try storedRuns(in: "/data/state.1", on: damaged).count)
+        }
+        XCTAssertTrue(counts.contains(40), "a damaged index costs no run: \(counts)")
+        XCTAssertTrue(counts.contains { (25..<40).contains($0) }, "a damaged row costs few: \(counts)")
     }
 
     func test_aDamagedStoreDoesNotKeepTheRestBack() throws {

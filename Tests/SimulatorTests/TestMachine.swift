@@ -75,6 +75,8 @@ final class TestMachine {
         limits.workflow.historyByteCountPerRunMax = 64 << 10
         limits.workflow.endedByteCountMax = 4 << 20
         limits.workflow.endedCountMax = 2
+        limits.workflow.cachedRunCountMax = 2
+        limits.workflow.cachedHistoryByteCountMax = 1_000
         limits.workflow.stateByteCountMax = 8 << 20
         limits.log.snapshotByteCountMax = 16 << 20
         limits.node.storeEntryCount = 15
@@ -107,16 +109,11 @@ final class TestMachine {
         XCTAssertEqual(try XCTUnwrap(answer).get().status, .completed)
     }
 
-    /// As many runs as the machine keeps no longer than it has to, but for the last two.
-    /// - Parameter earlier: machines before this one, whose time began at the same moment.
-    func completeAndForget(_ ids: [String], earlier: Int = 0) throws {
-        for id in ids.dropLast() { try completePingPong(id) }
-        // Until then somebody may repeat the start.
-        let milliseconds = UInt64(Self.limits.workflow.rememberedRequestMilliseconds + 1000)
-        let end = now + .milliseconds(milliseconds * UInt64(earlier + 1))
-        while now <= end { pass { now > end } }
-        if let last = ids.last { try completePingPong(last) }
-        XCTAssertEqual(node?.observedCount(in: .firstWorkflows).runs, 2, "the machine has forgotten all others")
+    /// Runs workflows to their ends, of which some leave memory.
+    func completeAndEvict(_ ids: [String]) throws {
+        for id in ids { try completePingPong(id) }
+        pass { node?.workflows.engine.cache.evictedCount ?? 0 > 0 }
+        XCTAssertLessThan(node?.workflows.engine.cache.count ?? .max, ids.count)
     }
 
     /// Makes a new cluster out of what the stopped machine has.
@@ -306,17 +303,13 @@ private final class HeldWork: Work {
     }
 }
 
-/// The runs that a store has: those that its machine has in memory, and the others.
-func storedRuns(in directory: String, on disk: FaultDisk) throws -> (remembered: [StoredRow], forgotten: [StoredRow]) {
+/// The workflow ids and statuses of the runs that a store has, sorted.
+func storedRuns(in directory: String, on disk: FaultDisk) throws -> [String] {
     // An image may be about to take the place of the file.
     try StateStore(1, directory: directory, schema: Node.machines().schema, disk: disk, work: ManualWork()).close()
     let database = try StateDatabase("\(directory)/1.state", disk: disk, cacheByteCount: 1 << 20)
     defer { database.close() }
-    var rows: [Int64: [StoredRow]] = [:]
-    try database.each("SELECT remembered, workflow_id, status FROM executions") {
-        rows[$0.integer(0), default: []].append(($0.text(1), $0.text(2)))
-    }
-    return (rows[1] ?? [], rows[0] ?? [])
+    var rows: [String] = []
+    try database.each("SELECT workflow_id, status FROM run_states") { rows.append("\($0.text(0)) \($0.integer(1))") }
+    return rows.sorted()
 }
-
-typealias StoredRow = (workflowID: String, status: String)

@@ -84,7 +84,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "group {{ $labels.group }} uses {{ $value | humanizePercentage }} of the memory for runs and variables"
+          summary: "group {{ $labels.group }} uses {{ $value | humanizePercentage }} of the memory for variables"
           runbook: docs/operating/monitoring.md#raftoralstatenearlyfull
       - alert: RaftoralFloods
         expr: rate(raftoral_wire_floods_total[5m]) > 0

@@ -23,7 +23,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-workflows kills-temporal kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist certs reference clean
 
 help: ## this list
@@ -99,7 +99,7 @@ polls-temporal: build ## POLLS=10000 polls each by Go and Python clients on one 
 # Its name in release 0.1.0.
 storm: churn
 
-versions: deps ## rolling upgrade from the previous release (or PREVIOUS=COMMIT), and back
+versions: deps ## rolling upgrade from the previous release (or PREVIOUS=COMMIT), and migration of its data
 	@PREVIOUS="$(PREVIOUS)" scripts/versions.sh $(if $(PROGRAMS),$(PROGRAMS)/raftoral)
 
 simulate: deps ## simulate clusters with faults: COUNT seeds from SEED (default: random)
@@ -130,6 +130,10 @@ bench-cluster: build ## replicated writes, reads, failover and start, compared w
 
 bench-durability: build ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk)
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/durability.py
+
+bench-growth: build ## millions of runs: memory, lists, retention (hours, 50 GiB of disk); ROWS="lists rates", SCALE=0.01, FORMER=PROGRAM
+	@scripts/deps.sh gcc libnghttp2-dev nghttp2-client
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/growth.py --scale $(or $(SCALE),1) $(if $(FORMER),--former $(FORMER)) $(ROWS)
 
 check: deps ## import directions, dead files, words, public API, formatting, forbidden calls, generated code, documents, scripts
 	@python3 scripts/check_imports.py

@@ -36,6 +36,12 @@ extension Node {
         try await call(request)
     }
 
+    public func deleteWorkflow(
+        _ request: DeleteWorkflowRequest
+    ) async throws(GRPCStatus) -> DeleteWorkflowResponse {
+        try await call(request)
+    }
+
     public func signalWorkflow(_ request: SignalWorkflowRequest) async throws(GRPCStatus) -> SignalWorkflowResponse {
         try await call(request)
     }

@@ -104,6 +104,12 @@ extension ClusterNode {
         _ request: TerminateWorkflowRequest
     ) async throws(WorkflowCallError) -> TerminateWorkflowResponse { try await running.terminateWorkflow(request) }
 
+    public func deleteWorkflow(
+        _ request: DeleteWorkflowRequest
+    ) async throws(WorkflowCallError) -> DeleteWorkflowResponse {
+        try await running.deleteWorkflow(request)
+    }
+
     public func signalWorkflow(
         _ request: SignalWorkflowRequest
     ) async throws(WorkflowCallError) -> SignalWorkflowResponse { try await running.signalWorkflow(request) }

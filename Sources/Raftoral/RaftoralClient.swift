@@ -94,6 +94,12 @@ public final class RaftoralClient: WorkflowClient {
         try await call(WorkflowServicePath.terminate, request, TerminateWorkflowResponse.self, kind: .write)
     }
 
+    public func deleteWorkflow(
+        _ request: DeleteWorkflowRequest
+    ) async throws(WorkflowCallError) -> DeleteWorkflowResponse {
+        try await call(WorkflowServicePath.delete, request, DeleteWorkflowResponse.self, kind: .write)
+    }
+
     public func signalWorkflow(
         _ request: SignalWorkflowRequest
     ) async throws(WorkflowCallError) -> SignalWorkflowResponse {

@@ -47,7 +47,7 @@ extension ReplayReport {
     /// Checks the running Swift workflows of a cluster, the newest first.
     /// - Parameter check: where the history and the code differ; nil: nowhere.
     package init<Failure: Error>(
-        of type: String?, limit: Int,
+        of type: String?, in namespace: String = "", limit: Int,
         list: (ListWorkflowsRequest) async throws(Failure) -> ListWorkflowsResponse,
         describe: (DescribeWorkflowRequest) async throws(Failure) -> DescribeWorkflowResponse,
         check: (WorkflowHistory) async throws(Failure) -> String?
@@ -55,11 +55,13 @@ extension ReplayReport {
         var page = ""
         repeat {
             let answer = try await list(
-                ListWorkflowsRequest(type: type ?? "", status: .running, pageSize: 1000, pageToken: page))
+                ListWorkflowsRequest(
+                    type: type ?? "", status: .running, pageSize: 1000, pageToken: page, namespace: namespace))
             // Workflows of Temporal workers are in the list, too, and have no owner.
             for run in answer.workflows where run.ownerNodeID != .none && checkedCount < limit {
                 let history = WorkflowHistory(
-                    try await describe(DescribeWorkflowRequest(workflowID: run.workflowID, runID: run.runID)))
+                    try await describe(
+                        DescribeWorkflowRequest(workflowID: run.workflowID, runID: run.runID, namespace: namespace)))
                 checkedCount += 1
                 guard let reason = try await check(history) else { continue }
                 divergences.append(

@@ -206,6 +206,12 @@ extension RunningNode {
         try await call { node throws(GRPCStatus) in try await node.terminateWorkflow(request) }
     }
 
+    public func deleteWorkflow(
+        _ request: DeleteWorkflowRequest
+    ) async throws(WorkflowCallError) -> DeleteWorkflowResponse {
+        try await call { node throws(GRPCStatus) in try await node.deleteWorkflow(request) }
+    }
+
     public func listWorkflows(
         _ request: ListWorkflowsRequest
     ) async throws(WorkflowCallError) -> ListWorkflowsResponse {

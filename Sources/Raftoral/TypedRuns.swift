@@ -138,4 +138,7 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
     public func terminate(reason: String = "") async throws(WorkflowCallError) {
         _ = try await handle.terminate(reason: reason)
     }
+
+    /// Removes the run with its history. One that has not ended is terminated first.
+    public func delete() async throws(WorkflowCallError) { try await handle.delete() }
 }

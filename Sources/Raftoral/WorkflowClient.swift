@@ -22,6 +22,9 @@ public protocol WorkflowClient: Sendable {
         _ request: TerminateWorkflowRequest
     ) async throws(WorkflowCallError) -> TerminateWorkflowResponse
 
+    /// Removes a run with its history. One that has not ended is terminated first.
+    func deleteWorkflow(_ request: DeleteWorkflowRequest) async throws(WorkflowCallError) -> DeleteWorkflowResponse
+
     /// Sends a signal to a run. A repetition with the same request id has no effect.
     func signalWorkflow(_ request: SignalWorkflowRequest) async throws(WorkflowCallError) -> SignalWorkflowResponse
 
@@ -48,6 +51,12 @@ extension WorkflowClient {
     public func terminateWorkflow(
         _ request: TerminateWorkflowRequest
     ) async throws(WorkflowCallError) -> TerminateWorkflowResponse { throw cannot("terminate workflows") }
+
+    public func deleteWorkflow(
+        _ request: DeleteWorkflowRequest
+    ) async throws(WorkflowCallError) -> DeleteWorkflowResponse {
+        throw cannot("delete workflows")
+    }
 
     public func signalWorkflow(
         _ request: SignalWorkflowRequest
@@ -190,5 +199,17 @@ public struct WorkflowHandle<Output: Decodable & Sendable>: Sendable {
         if run == nil { run = try await describe().summary.runID }
         let request = TerminateWorkflowRequest(workflowID: workflowID, runID: run, reason: reason)
         return try await client.terminateWorkflow(request).status
+    }
+
+    /// Removes the run with its history. One that has not ended is terminated first. Other runs of the id stay.
+    public func delete() async throws(WorkflowCallError) {
+        // By its own id: a repetition must not delete another run of the workflow.
+        let run = try await describe().summary.runID
+        do throws(WorkflowCallError) {
+            _ = try await client.deleteWorkflow(DeleteWorkflowRequest(workflowID: workflowID, runID: run))
+        } catch {
+            // The run was there a moment ago, so this answers a repetition of the call.
+            guard case .call(let status) = error, status.code == .notFound else { throw error }
+        }
     }
 }

@@ -68,6 +68,8 @@ struct BackupWriter {
     private func begin() async throws(ClientFailure) -> (BeginBackupResponse, HostPort) {
         var last: ClientFailure?
         for address in options.address.addresses {
+            let progress = CopyProgress(at: address, environment: client.environment)
+            defer { progress.stop() }
             do throws(ClientFailure) {
                 let begun = try await client.call(
                     ClusterServicePath.beginBackup, BeginBackupRequest(), BeginBackupResponse.self, at: address,

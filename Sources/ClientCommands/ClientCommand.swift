@@ -38,6 +38,14 @@ package struct ClientOptions: ParsableArguments {
     }
 }
 
+/// What the commands about workflows take besides.
+package struct NamespaceOption: ParsableArguments {
+    @Option(name: .shortAndLong, help: "The namespace of the workflows. (default: default)")
+    package var namespace: String = ""
+
+    package init() {}
+}
+
 package enum OutputFormat: String, ExpressibleByArgument { case table, json }
 
 /// A command that asks a node something.
@@ -71,6 +79,12 @@ package struct ClusterClient {
         } catch {
             throw ClientFailure(error, at: options.address.addresses, isCleartext: !options.security.isTLS)
         }
+    }
+
+    func call<Request: MethodRequest>(
+        _ request: Request, kind: CallKind = .read
+    ) async throws(ClientFailure) -> Request.Answer {
+        try await call(Request.methodPath, request, Request.Answer.self, kind: kind)
     }
 
     /// A call to this one node, which gets `timeout` seconds.

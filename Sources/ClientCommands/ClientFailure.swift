@@ -38,6 +38,7 @@ package struct ClientFailure: Error {
         if message.hasPrefix("there is no workflow") || message.hasPrefix("there is no run") {
             return "\n  • 'raftoral workflow list' lists the workflows."
         }
+        if message.hasPrefix("Namespace ") { return "\n  • 'raftoral namespace list' lists the namespaces." }
         return message.hasPrefix("there is no node") ? "\n  • 'raftoral cluster members' lists the nodes." : ""
     }
 
@@ -55,6 +56,8 @@ package struct ClientFailure: Error {
                     + "\n  • 'raftoral cluster status' shows whether the cluster has a leader."
             case .deadlineExceeded: "\n  • The node did not answer in time: try again, or raise --timeout."
             case .notFound: Self.whereToLook(status.message)
+            case .alreadyExists where status.message.hasPrefix("Namespace "):
+                "\n  • 'raftoral namespace update' changes it."
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
             case .resourceExhausted: "\n  • The node is overloaded, or lacks space: try again later."
             case .unauthenticated:

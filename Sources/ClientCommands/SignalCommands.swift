@@ -10,6 +10,7 @@ extension WorkflowCommands {
             discussion: "The workflow receives the value when it waits for the next signal of this name.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Argument(help: "The signal's name.") var name: String
         @Option(parsing: .unconditional, help: "The value, as JSON. (default: null)") var value: String?
@@ -25,7 +26,7 @@ extension WorkflowCommands {
                 SignalWorkflowRequest(
                     workflowID: id, runID: try parseRun(run), name: name,
                     value: Payload(data: Array(value.text.utf8)),
-                    requestID: requestID.isEmpty ? UUID().uuidString : requestID),
+                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
                 SignalWorkflowResponse.self, kind: .write)
             Console.answer(options.output, ["workflowID": id, "signal": name], "✓ \(id) has the signal '\(name)'")
         }
@@ -37,6 +38,7 @@ extension WorkflowCommands {
             discussion: "Its code may undo finished steps first. To end it at once: raftoral workflow terminate.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "Stored with the run.") var reason: String = ""
@@ -44,7 +46,8 @@ extension WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             _ = try await client.call(
                 WorkflowServicePath.cancel,
-                CancelWorkflowRequest(workflowID: id, runID: try parseRun(run), reason: reason),
+                CancelWorkflowRequest(
+                    workflowID: id, runID: try parseRun(run), reason: reason, namespace: scope.namespace),
                 CancelWorkflowResponse.self, kind: .write)
             Console.answer(options.output, ["workflowID": id], "✓ \(id) is asked to end")
         }

@@ -10,21 +10,16 @@ extension WorkflowCommands {
                 """)
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "Stored with the run, as its failure.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var run = try parseRun(run)
-            if run == nil {
-                // By its own id: a repetition of the call must not end a newer run.
-                run = try await client.call(
-                    WorkflowServicePath.describe, DescribeWorkflowRequest(workflowID: id),
-                    DescribeWorkflowResponse.self
-                ).summary.runID
-            }
+            let run = try await client.resolve(run, of: id, in: scope.namespace)
             let answer = try await client.call(
-                WorkflowServicePath.terminate, TerminateWorkflowRequest(workflowID: id, runID: run, reason: reason),
+                WorkflowServicePath.terminate,
+                TerminateWorkflowRequest(workflowID: id, runID: run, reason: reason, namespace: scope.namespace),
                 TerminateWorkflowResponse.self, kind: .write)
             switch options.output {
             case .json:

@@ -6,13 +6,15 @@ import RaftoralMessages
 /// `raftoral workflow …`
 package enum WorkflowCommands {
     package static let all: [any ParsableCommand.Type] = [
-        Start.self, Result.self, Describe.self, List.self, Signal.self, Cancel.self, Terminate.self,
+        Start.self, Result.self, Describe.self, List.self, Count.self, Signal.self, Cancel.self, Terminate.self,
+        Delete.self,
     ]
 
     struct Start: ClientCommand {
         static let configuration = CommandConfiguration(abstract: "Start a workflow.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
 
         @Option(help: "The registered type, for example fibonacci.")
         var type: String
@@ -47,11 +49,11 @@ package enum WorkflowCommands {
                 WorkflowServicePath.start,
                 StartWorkflowRequest(
                     workflowID: id, type: type, version: typeVersion, input: Payload(data: Array(input.text.utf8)),
-                    requestID: requestID.isEmpty ? UUID().uuidString : requestID),
+                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
                 StartWorkflowResponse.self, kind: .write)
             if wait {
                 if options.output == .table { Console.show("▶ \(started.workflowID), run \(started.runID)") }
-                return try await client.printResult(of: started.workflowID, run: started.runID)
+                return try await client.printResult(of: started.workflowID, run: started.runID, in: scope.namespace)
             }
             switch options.output {
             case .json:
@@ -66,11 +68,12 @@ package enum WorkflowCommands {
             abstract: "Wait for the end of a workflow and print its result.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            try await client.printResult(of: id, run: try parseRun(run))
+            try await client.printResult(of: id, run: try parseRun(run), in: scope.namespace)
         }
     }
 
@@ -78,12 +81,14 @@ package enum WorkflowCommands {
         static let configuration = CommandConfiguration(abstract: "Show a workflow and every recorded step.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
-                WorkflowServicePath.describe, DescribeWorkflowRequest(workflowID: id, runID: try parseRun(run)),
+                WorkflowServicePath.describe,
+                DescribeWorkflowRequest(workflowID: id, runID: try parseRun(run), namespace: scope.namespace),
                 DescribeWorkflowResponse.self)
             switch options.output {
             case .json: Console.json(WorkflowView(answer))
@@ -119,15 +124,21 @@ package enum WorkflowCommands {
         static let configuration = CommandConfiguration(abstract: "List workflows, newest first.")
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Option(help: "Only this type.") var type: String = ""
         @Option(help: "running, completed, failed, cancelled, terminated or timedOut.") var status: WorkflowStatus?
+        @Option(
+            name: .shortAndLong, help: "Only runs that match this list filter of Temporal. Running ones come first.")
+        var query: String = ""
         @Option(help: "The number of workflows on a page, up to 1000.") var limit: UInt32 = 100
         @Option(help: "The page to show, as the previous page prints it.") var page: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
                 WorkflowServicePath.list,
-                ListWorkflowsRequest(type: type, status: status, pageSize: limit, pageToken: page),
+                ListWorkflowsRequest(
+                    type: type, status: status, pageSize: limit, pageToken: page, namespace: scope.namespace,
+                    query: query),
                 ListWorkflowsResponse.self)
             if options.output == .json {
                 return Console.json(
@@ -168,9 +179,15 @@ func parseRun(_ text: String?) throws(ClientFailure) -> RunID? {
 }
 
 extension ClusterClient {
+    /// The given run, or the newest one by its own id: the repetition of a call must not hit a newer run.
+    func resolve(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunID {
+        if let run = try parseRun(run) { return run }
+        return try await call(DescribeWorkflowRequest(workflowID: workflow, namespace: namespace)).summary.runID
+    }
+
     /// Prints how the run ended; a run that did not complete makes the command fail.
-    func printResult(of workflow: String, run: RunID?) async throws(ClientFailure) {
-        let answer = try await result(of: workflow, run: run)
+    func printResult(of workflow: String, run: RunID?, in namespace: String) async throws(ClientFailure) {
+        let answer = try await result(of: workflow, run: run, in: namespace)
         if options.output == .json {
             Console.json(ResultView(answer, workflow: workflow, run: run))
         } else if answer.status == .completed {
@@ -185,19 +202,21 @@ extension ClusterClient {
     /// Waits as long as it takes, or as --timeout says. A node that goes away meanwhile is asked again for a while: it may
     /// come back.
     private func result(
-        of workflow: String, run: RunID?
+        of workflow: String, run: RunID?, in namespace: String
     ) async throws(ClientFailure) -> GetWorkflowResultResponse {
         let deadline = environment.clock.now + .seconds(options.timeout)
         while true {
             do throws(ClientFailure) {
                 return try await call(
-                    WorkflowServicePath.result, GetWorkflowResultRequest(workflowID: workflow, runID: run),
+                    WorkflowServicePath.result,
+                    GetWorkflowResultRequest(workflowID: workflow, runID: run, namespace: namespace),
                     GetWorkflowResultResponse.self, waits: options.givenTimeout == nil)
             } catch {
                 if error.isTimeout {
+                    let option = namespace.isEmpty ? "" : " --namespace \(namespace)"
                     throw ClientFailure(
                         "\(workflow) has not ended within \(options.timeout) s\n  • It continues: "
-                            + "'raftoral workflow result \(workflow)' waits again.", .unavailable)
+                            + "'raftoral workflow result \(workflow)\(option)' waits again.", .unavailable)
                 }
                 guard error.mayPass, environment.clock.now < deadline else { throw error }
             }

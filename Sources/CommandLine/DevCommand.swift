@@ -48,10 +48,10 @@ struct DevOptions: ParsableArguments {
         help: "As --data-dir. If it names a file, the folder is FILE.raftoral beside it.")
     var dbFilename: String?
 
-    @Option(name: .shortAndLong, help: "Another name for the namespace 'default'. May be repeated.")
+    @Option(name: .shortAndLong, help: "A namespace to register besides 'default'. May be repeated.")
     var namespace: [String] = []
 
-    @Option(help: "A search attribute to register: NAME=TYPE. May be repeated.")
+    @Option(help: "A search attribute to register in every namespace: NAME=TYPE. May be repeated.")
     var searchAttribute: [String] = []
 
     @Option(help: "Where to serve metrics, health and state over HTTP/1.1: HOST:PORT.", transform: HostPort.argument)
@@ -59,6 +59,8 @@ struct DevOptions: ParsableArguments {
 
     @Option(help: "As --admin-address, on the host of --address.")
     var metricsPort: UInt16?
+
+    @OptionGroup var resources: ResourceOptions
 
     @Flag(help: "Serve no Web UI. There is none yet.")
     var headless = false
@@ -90,6 +92,7 @@ struct DevOptions: ParsableArguments {
             address: address, dataDirectory: folder ?? "/data", bootstrap: true, hostName: "127.0.0.1")
         let development = try developmentSettings()
         configuration.development = development
+        resources.apply(to: &configuration.limits)
         // No other node can take over, so waiting polls are not worth waiting for.
         configuration.limits.node.shutdownGraceMilliseconds = 250
         let notes = try IneffectiveFlags.notes(for: others)
@@ -97,7 +100,7 @@ struct DevOptions: ParsableArguments {
             configuration: configuration, isInMemory: folder == nil,
             adminAddress: adminAddress ?? metricsPort.map { HostPort(host: address.host, port: $0) },
             logLevel: try level(), logFormat: format,
-            banner: { Self.banner($0.address, folder: folder, aliases: development.namespaces, notes: notes) })
+            banner: { Self.banner($0.address, folder: folder, namespaces: development.namespaces, notes: notes) })
     }
 
     private func listenAddress() throws -> HostPort {
@@ -137,12 +140,12 @@ struct DevOptions: ParsableArguments {
         return settings
     }
 
-    private static func banner(_ address: HostPort, folder: String?, aliases: [String], notes: [String]) -> [String] {
-        let names =
-            aliases.isEmpty ? "" : ", also named \(aliases.joined(separator: ", ")) (all names have the same workflows)"
+    private static func banner(_ address: HostPort, folder: String?, namespaces: [String], notes: [String]) -> [String]
+    {
+        let names = ([defaultNamespace] + namespaces).joined(separator: ", ")
         let data = folder ?? "in memory, lost at the end; --data-dir FOLDER keeps it"
         var lines = [
-            "🎉 Raftoral is running for development", "   Data:      \(data)", "   Namespace: default\(names)",
+            "🎉 Raftoral is running for development", "   Data:      \(data)", "   Namespace: \(names)",
             "   Web UI:    none",
         ]
         lines += notes.map { "   \($0)" }

@@ -50,7 +50,8 @@ struct RaftoralCommand: ParsableCommand {
             """,
         version: Version.text,
         subcommands: [
-            ServeCommand.self, WorkflowCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
+            ServeCommand.self, WorkflowCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self,
+            LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)

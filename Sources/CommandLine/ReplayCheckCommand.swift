@@ -15,13 +15,15 @@ extension WorkflowCommand {
                 """)
 
         @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
         @Option(help: "Only this type.") var type: String?
         @Option(help: "At most so many, the newest first.") var limit: Int = 10_000
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var registry = WorkflowRegistry()
             SampleWorkflows.register(in: &registry)
-            let report = try await ReplayReport(of: type, limit: limit) { request throws(ClientFailure) in
+            let report = try await ReplayReport(of: type, in: scope.namespace, limit: limit) {
+                request throws(ClientFailure) in
                 try await client.call(WorkflowServicePath.list, request, ListWorkflowsResponse.self)
             } describe: { request throws(ClientFailure) in
                 try await client.call(WorkflowServicePath.describe, request, DescribeWorkflowResponse.self)

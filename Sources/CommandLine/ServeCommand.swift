@@ -50,6 +50,8 @@ struct ServeCommand: ParsableCommand {
             """)
     var repairFromPeers = false
 
+    @OptionGroup var resources: ResourceOptions
+
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
     @Option(help: "trace, debug, info, notice, warning, error or critical.")
@@ -85,6 +87,7 @@ struct ServeCommand: ParsableCommand {
             peers: peers.addresses, nodeID: nodeID.map { NodeID($0) }, advertisedAddress: advertiseAddress,
             discoveryTimeoutSeconds: discoveryTimeout, hostName: ProcessInfo.processInfo.hostName)
         configuration.repairsFromPeers = repairFromPeers
+        resources.apply(to: &configuration.limits)
         return configuration
     }
 

@@ -14,7 +14,7 @@ extension DevelopmentSettings {
 
     package init(namespaces: [String]) {
         self.init()
-        self.namespaces = Set(namespaces).subtracting(["", Workflows.namespace]).ordered()
+        self.namespaces = Set(namespaces).subtracting(["", defaultNamespace]).ordered()
     }
 
     /// False when there is no such type. It may be spelt as in `typeNames`, or as in the protobuf enum.
@@ -29,7 +29,7 @@ extension DevelopmentSettings {
 }
 
 extension Node {
-    /// Waits until the node is ready, registers the search attributes, and lets clients in.
+    /// Waits until the node is ready, registers the namespaces and search attributes, and lets clients in.
     package func beginDevelopment() async throws(GRPCStatus) {
         await cluster.wait(until: .max) { [self] in
             cluster.membership.members.count > 1
@@ -41,9 +41,20 @@ extension Node {
                 .failedPrecondition,
                 "\(configuration.dataDirectory) belongs to a cluster of several nodes: start it with 'raftoral serve'")
         }
-        let wanted = (configuration.development?.searchAttributes ?? [:]).mapValues(Temporal.IndexedValueType.init)
-        let missing = wanted.filter { workflows.engine.searchAttributes[$0.key] != $0.value }
-        if !missing.isEmpty { _ = try await call(Temporal.AddSearchAttributesRequest(searchAttributes: missing)) }
+        let settings = configuration.development ?? DevelopmentSettings()
+        // 100 years stand for a retention that never ends.
+        let forever = Temporal.Duration(seconds: 36_500 * 86_400)
+        for name in settings.namespaces where workflows.engine.namespaces[name] == nil {
+            _ = try await call(
+                Temporal.RegisterNamespaceRequest(namespace: name, workflowExecutionRetentionPeriod: forever))
+        }
+        let wanted = settings.searchAttributes.mapValues(Temporal.IndexedValueType.init)
+        for namespace in workflows.engine.namespaces.all {
+            let missing = wanted.filter { namespace.record.searchAttributes[$0.key] != $0.value }
+            guard !missing.isEmpty else { continue }
+            _ = try await call(
+                Temporal.AddSearchAttributesRequest(searchAttributes: missing, namespace: namespace.name))
+        }
         cluster.admitClients()
     }
 }

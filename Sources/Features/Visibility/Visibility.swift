@@ -4,23 +4,15 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// Lists of runs and of workers. Its replicated state is the registry of search attributes, by which the engine checks runs.
+/// Lists of runs and of workers. It changes the registry of search attributes, which the engine stores with each namespace.
 package final class Visibility: Feature {
-    /// Registered search attributes.
+    /// Registered search attributes of one namespace.
     private static let searchAttributeCountMax = 1_000
 
-    package static let tables = Tables(
-        creation:
-            "CREATE TABLE IF NOT EXISTS search_attributes (name TEXT PRIMARY KEY, type INTEGER NOT NULL) WITHOUT ROWID;",
-        removal: "DELETE FROM search_attributes;")
+    package static var tables: Tables { AttributeIndex.tables }
+    package static var runIndex: (any RunIndex.Type)? { AttributeIndex.self }
 
-    private var hasChanged = false
-
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
-        try stored?.database.each("SELECT name, type FROM search_attributes") { row in
-            engine.searchAttributes[row.text(0)] = Temporal.IndexedValueType(rawValue: Int32(clamping: row.integer(1)))
-        }
-    }
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
 
     package static func start(in workflows: Workflows, _ router: Router) {
         VisibilityCalls(workflows: workflows).register(on: router)
@@ -42,20 +34,6 @@ package final class Visibility: Feature {
         }
         engine.searchAttributes.merge(names.added) { $1 }
         for name in names.removed { engine.searchAttributes[name] = nil }
-        hasChanged = true
         return .done
     }
-
-    /// There are few attributes, and they rarely change.
-    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        guard hasChanged || batch.replacesMachine else { return }
-        hasChanged = false
-        batch.execute("DELETE FROM search_attributes")
-        for (name, type) in engine.searchAttributes.ordered(by: { $0.key < $1.key }) {
-            batch.execute("INSERT INTO search_attributes VALUES (?, ?)", .text(name), .integer(Int64(type.rawValue)))
-        }
-    }
-
-    /// The engine compares the registry.
-    package func hasSameState(as other: any Component) -> Bool { true }
 }

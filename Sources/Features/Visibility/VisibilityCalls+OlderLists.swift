@@ -1,20 +1,20 @@
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
 
 // The list calls that Temporal had before `ListWorkflowExecutions`. The Go and Java SDKs still offer them.
 extension VisibilityCalls {
     func listOpenWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListOpenWorkflowExecutionsRequest) {
         guard call.accept(unless: request.startTimeFilter?.problem) else { return }
-        list(call, pageSize: request.maximumPageSize, token: request.nextPageToken) { info in
-            guard info.status == .running, request.startTimeFilter?.contains(info.startTime) != false else {
-                return false
-            }
-            return switch request.filters {
-            case .executionFilter(let filter): filter.matches(info.execution)
-            case .typeFilter(let filter): filter.name == info.type?.name
-            case nil: true
-            }
+        var conditions = [Condition.status(in: [.running])] + (request.startTimeFilter?.conditions(.start) ?? [])
+        switch request.filters {
+        case .executionFilter(let filter): conditions += filter.conditions
+        case .typeFilter(let filter): conditions.append(.column(.type, is: filter.name))
+        case nil: break
         }
+        list(
+            and: conditions, in: request.namespaceName, pageSize: request.maximumPageSize, token: request.nextPageToken,
+            for: call)
     }
 
     func listClosedWorkflowExecutions(
@@ -25,17 +25,17 @@ extension VisibilityCalls {
         {
             return call.fail(.invalidArgument, "StatusFilter must be specified and must be not Running.")
         }
-        list(call, pageSize: request.maximumPageSize, token: request.nextPageToken) { info in
-            guard info.status != .running, request.startTimeFilter?.contains(info.closeTime) != false else {
-                return false
-            }
-            return switch request.filters {
-            case .executionFilter(let filter): filter.matches(info.execution)
-            case .typeFilter(let filter): filter.name == info.type?.name
-            case .statusFilter(let filter): filter.status == info.status
-            case nil: true
-            }
+        var conditions =
+            [Condition.status(in: [.running], isNegated: true)] + (request.startTimeFilter?.conditions(.close) ?? [])
+        switch request.filters {
+        case .executionFilter(let filter): conditions += filter.conditions
+        case .typeFilter(let filter): conditions.append(.column(.type, is: filter.name))
+        case .statusFilter(let filter): conditions.append(.status(in: [filter.status]))
+        case nil: break
         }
+        list(
+            and: conditions, in: request.namespaceName, pageSize: request.maximumPageSize, token: request.nextPageToken,
+            for: call)
     }
 
     func scanWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ScanWorkflowExecutionsRequest) {
@@ -48,8 +48,8 @@ extension VisibilityCalls {
 }
 
 extension Temporal.WorkflowExecutionFilter {
-    fileprivate func matches(_ execution: Temporal.WorkflowExecution?) -> Bool {
-        workflowID == execution?.workflowID && (runID.isEmpty || runID == execution?.runID)
+    fileprivate var conditions: [Condition] {
+        [.column(.workflowID, is: workflowID)] + (runID.isEmpty ? [] : [.column(.runID, is: runID)])
     }
 }
 
@@ -68,8 +68,12 @@ extension Temporal.StartTimeFilter {
         earliest > latest ? "EarliestTime in StartTimeFilter should not be larger than LatestTime." : nil
     }
 
-    fileprivate func contains(_ time: Temporal.Timestamp?) -> Bool {
-        guard let time else { return false }
-        return earliest <= (time.seconds, time.nanos) && (time.seconds, time.nanos) <= latest
+    fileprivate func conditions(_ column: Column) -> [Condition] {
+        func bound(_ time: (seconds: Int64, nanos: Int32)) -> Test.Bound {
+            // Protobuf's times lie within these seconds.
+            let seconds = max(-1 << 40, min(time.seconds, 1 << 40))
+            return .init(value: .milliseconds(seconds * 1_000_000 + Int64(time.nanos) / 1_000, per: 1_000))
+        }
+        return [.column(column, .range(bound(earliest), bound(latest)))]
     }
 }

@@ -1,7 +1,10 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralTransport
+import RaftoralWorkflows
 
 // What workers report about themselves, and what `temporal worker list` shows of it.
 extension VisibilityCalls {
@@ -10,9 +13,35 @@ extension VisibilityCalls {
 
     private var now: Nanoseconds { workflows.node.clock.now }
 
+    /// Nil: the call has failed.
+    private func number(of name: String, _ call: any ServiceCall) -> Namespace.Number? {
+        let number = workflows.engine.namespaces[name]?.number
+        if number == nil { call.failForUnknownNamespace(name) }
+        return number
+    }
+
+    /// Nil: the call has failed.
+    private func workers(_ query: String, after key: String = "", in name: String, _ call: any ServiceCall)
+        -> [WorkerList.Worker]?
+    {
+        guard let namespace = number(of: name, call) else { return nil }
+        do throws(FilterProblem) {
+            let condition = try Condition(workers: query)
+            return workflows.workers.workers(after: key, in: namespace, now: now).filter {
+                condition.holds($0.heartbeat.matches)
+            }
+        } catch {
+            call.fail(.invalidArgument, error.message)
+            return nil
+        }
+    }
+
     func recordWorkerHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordWorkerHeartbeatRequest) {
+        guard let namespace = number(of: request.namespaceName, call) else { return }
         do throws(GRPCStatus) {
-            for heartbeat in request.workerHeartbeat { try workflows.workers.record(heartbeat, now: now) }
+            for heartbeat in request.workerHeartbeat {
+                try workflows.workers.record(heartbeat, in: namespace, now: now)
+            }
             call.respond(Temporal.RecordWorkerHeartbeatResponse())
         } catch {
             call.fail(error, details: nil)
@@ -20,11 +49,8 @@ extension VisibilityCalls {
     }
 
     func listWorkers(_ call: any ServiceCall, _ request: Temporal.ListWorkersRequest) {
-        guard let filter = filter(request.query, call) else { return }
-        let found = workflows.workers.workers(
-            after: String(decoding: request.nextPageToken, as: UTF8.self), now: now
-        )
-        .filter { filter.matches($0.heartbeat) }
+        let key = String(decoding: request.nextPageToken, as: UTF8.self)
+        guard let found = workers(request.query, after: key, in: request.namespaceName, call) else { return }
         let page = found.prefix(min(request.pageSize > 0 ? Int(request.pageSize) : .max, Self.workerCountPerPageMax))
         var response = Temporal.ListWorkersResponse(
             workersInfo: page.map(\.info), workers: page.map(\.heartbeat.listed))
@@ -35,13 +61,13 @@ extension VisibilityCalls {
     }
 
     func countWorkers(_ call: any ServiceCall, _ request: Temporal.CountWorkersRequest) {
-        guard let filter = filter(request.query, call) else { return }
-        let count = workflows.workers.workers(after: "", now: now).count { filter.matches($0.heartbeat) }
+        guard let count = workers(request.query, in: request.namespaceName, call)?.count else { return }
         call.respond(Temporal.CountWorkersResponse(count: Int64(count)))
     }
 
     func describeWorker(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerRequest) {
-        guard let worker = workflows.workers.worker(request.workerInstanceKey, now: now) else {
+        guard let namespace = number(of: request.namespaceName, call) else { return }
+        guard let worker = workflows.workers.worker(request.workerInstanceKey, in: namespace, now: now) else {
             return call.fail(
                 .notFound,
                 "worker '\(request.workerInstanceKey)' has sent no heartbeat lately: see 'temporal worker list'")
@@ -50,7 +76,42 @@ extension VisibilityCalls {
     }
 }
 
+extension Logic<Term> {
+    init(workers query: String) throws(FilterProblem) {
+        try self.init(try FilterSyntax(query)) {
+            .custom($0, $0 == "StartTime" || $0 == "HeartbeatTime" ? .datetime : .keyword)
+        }
+    }
+}
+
 extension Temporal.WorkerHeartbeat {
+    func matches(_ term: Term) -> Bool {
+        switch term.subject {
+        case .column: false
+        case .hasAttribute(let name): (value(of: name) != nil) != term.isNegated
+        case .attribute(let name, let tests, _):
+            value(of: name).map { value in tests.contains { $0.test.passes(value) } != term.isNegated } ?? false
+        }
+    }
+
+    private func value(of name: String) -> StateValue? {
+        func time(_ time: Temporal.Timestamp?) -> StateValue? {
+            time.map { .integer($0.seconds &* 1_000_000 &+ Int64($0.nanos / 1_000)) }
+        }
+        return switch name {
+        case "WorkerInstanceKey": .text(workerInstanceKey)
+        case "WorkerIdentity": .text(workerIdentity)
+        case "HostName": .text(hostInfo?.hostName ?? "")
+        case "TaskQueue": .text(taskQueue)
+        case "SdkName": .text(sdkName)
+        case "SdkVersion": .text(sdkVersion)
+        case "WorkerStatus": .text(status == .shuttingDown ? "ShuttingDown" : "Running")
+        case "StartTime": time(startTime)
+        case "HeartbeatTime": time(heartbeatTime)
+        default: nil
+        }
+    }
+
     fileprivate var listed: Temporal.WorkerListInfo {
         Temporal.WorkerListInfo(
             workerInstanceKey: workerInstanceKey, workerIdentity: workerIdentity, taskQueue: taskQueue,

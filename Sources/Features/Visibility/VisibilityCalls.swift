@@ -1,9 +1,12 @@
 import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// The calls that list and count runs, newest first.
+/// The calls that list and count runs. The loop only reads their filters: queries, decoding and encoding run on a reader's thread.
 struct VisibilityCalls {
     let workflows: Workflows
 
@@ -11,10 +14,9 @@ struct VisibilityCalls {
     private static let pageSizeMax = 1_000
     /// A page ends with the run that exceeds this.
     private static let pageByteCount = 1 << 20
-    /// Runs that a node checks for one page of a list. The next page continues from there.
-    private static let visitCountMax = 20_000
 
     func register(on router: Router) {
+        router.serve(listWorkflows)
         router.serve(listWorkflowExecutions)
         router.serve(countWorkflowExecutions)
         router.serve(listOpenWorkflowExecutions)
@@ -32,79 +34,92 @@ struct VisibilityCalls {
 
     func listWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListWorkflowExecutionsRequest) {
         guard let filter = filter(request.query, call) else { return }
-        list(call, pageSize: request.pageSize, token: request.nextPageToken) { filter.matches($0) }
+        list(filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call)
     }
 
     /// Answers with one page of the runs that match. The responses of all list calls have the same fields.
     func list(
-        _ call: any ServiceCall, pageSize: Int32, token: [UInt8],
-        where matches: @escaping (Temporal.WorkflowExecutionInfo) -> Bool
+        _ filter: FilterSyntax = FilterSyntax(), and others: [Condition] = [], in namespace: String, pageSize: Int32,
+        token: [UInt8],
+        for call: any ServiceCall
     ) {
         let limit = pageSize > 0 ? min(Int(pageSize), Self.pageSizeMax) : Self.pageSizeMax
-        let position = token.isEmpty ? nil : (try? HistoryPosition(decoding: token))?.run
-        guard token == position.map({ HistoryPosition(run: $0).encoded() }) ?? [] else {
+        let position = ListPosition(token: token)
+        guard token.isEmpty || position != nil else {
             return call.fail(
                 .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
         }
-        workflows.read(for: call) { _ in
-            var found: [Temporal.WorkflowExecutionInfo] = []
-            var (visitedCount, byteCount) = (0, 0)
-            func respond(next: LogIndex?) {
-                call.respond(
-                    Temporal.ListWorkflowExecutionsResponse(
-                        executions: found, nextPageToken: next.map { HistoryPosition(run: $0).encoded() } ?? []))
-            }
-            workflows.runs.visit(before: position, for: call) { run in
+        search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
+            var (found, byteCount): ([Temporal.WorkflowExecutionInfo], Int) = ([], 0)
+            let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
+                run, _ in
                 let info = run.info
-                if matches(info) {
-                    found.append(info)
-                    byteCount += info.encoded().count
-                }
-                visitedCount += 1
-                let isFull =
-                    found.count >= limit || byteCount > Self.pageByteCount || visitedCount >= Self.visitCountMax
-                if isFull { respond(next: run.id.index) }
-                return !isFull
-            } end: {
-                respond(next: nil)
+                found.append(info)
+                byteCount += info.approximateByteCount
+                return found.count < limit && byteCount <= Self.pageByteCount
             }
+            return Temporal.ListWorkflowExecutionsResponse(executions: found, nextPageToken: next?.encoded() ?? [])
+                .encoded()
         }
     }
 
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest) {
         guard let filter = filter(request.query, call) else { return }
-        workflows.read(for: call) { _ in
-            var counted: [String: Int64] = [:]
-            workflows.runs.visit(before: nil, for: call) { run in
-                let info = run.info
-                if filter.matches(info) { counted[info.status.name, default: 0] += 1 }
-                return true
-            } end: {
-                call.respond(response(counted, filter))
+        search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+            let counts = try search.count(condition)
+            var response = Temporal.CountWorkflowExecutionsResponse(count: counts.values.reduce(0, +))
+            guard filter.isGroupedByStatus else { return response.encoded() }
+            response.groups = counts.ordered { $0.key < $1.key }.map { status, count in
+                let value = Temporal.Payload(
+                    metadata: ["encoding": Array("json/plain".utf8), "type": Array("Keyword".utf8)],
+                    data: Array("\"\(Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: status)).name)\"".utf8))
+                return .init(groupValues: [value], count: count)
+            }
+            return response.encoded()
+        }
+    }
+
+    /// Answers with what `query` encodes. It sees all that was acknowledged before the call.
+    func search(
+        _ filter: FilterSyntax, in name: String, for call: any ServiceCall,
+        _ query: @escaping @Sendable (RunSearch, Condition) throws(StorageError) -> [UInt8]
+    ) {
+        workflows.read(for: call) { engine in
+            guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
+            let scope = SearchScope(
+                namespace: namespace.number, expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
+                registered: namespace.record.searchAttributes, group: workflows.group.id)
+            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<[UInt8], FilterProblem> in
+                let search = RunSearch(database, scope)
+                switch try search.condition(filter) {
+                case .success(let condition): return .success(try query(search, condition))
+                case .failure(let problem): return .failure(problem)
+                }
+            } completion: { result in
+                switch result {
+                case .success(let response): call.respond(response)
+                case .failure(let problem): call.fail(.invalidArgument, problem.message)
+                }
             }
         }
     }
 
-    private func response(
-        _ counted: [String: Int64], _ filter: VisibilityFilter
-    ) -> Temporal.CountWorkflowExecutionsResponse {
-        var response = Temporal.CountWorkflowExecutionsResponse(count: counted.values.reduce(0, +))
-        guard filter.isGroupedByStatus else { return response }
-        response.groups = counted.ordered { $0.key < $1.key }.map { name, count in
-            let value = Temporal.Payload(
-                metadata: ["encoding": Array("json/plain".utf8), "type": Array("Keyword".utf8)],
-                data: Array("\"\(name)\"".utf8))
-            return .init(groupValues: [value], count: count)
-        }
-        return response
-    }
-
-    func filter(_ query: String, _ call: any ServiceCall) -> VisibilityFilter? {
-        do throws(VisibilityFilter.Malformed) {
-            return try VisibilityFilter(query)
+    /// Nil: the call has failed.
+    func filter(_ query: String, _ call: any ServiceCall) -> FilterSyntax? {
+        do throws(FilterProblem) {
+            return try FilterSyntax(query)
         } catch {
-            call.fail(.invalidArgument, "invalid query: \(error.reason)")
+            call.fail(.invalidArgument, error.message)
             return nil
         }
+    }
+}
+
+extension Temporal.WorkflowExecutionInfo {
+    fileprivate var approximateByteCount: Int {
+        let names = [
+            execution?.workflowID, parentExecution?.workflowID, rootExecution?.workflowID, type?.name, taskQueue,
+        ]
+        return names.reduce(256 + memo.count + searchAttributes.count) { $0 + ($1?.utf8.count ?? 0) }
     }
 }

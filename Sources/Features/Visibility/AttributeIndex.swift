@@ -1,0 +1,118 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The search attributes of all runs, one row for each value. The rows depend on the run alone, not on what is registered.
+enum AttributeIndex: RunIndex {
+    /// Stored: the numbers must not change.
+    enum Form: Int64, Sendable {
+        case string, number, bool
+        /// Microseconds since 1970, beside each string that is a time.
+        case time
+        /// Beside a string of the type Text.
+        case word
+    }
+
+    static var tables: Tables {
+        // `value` has no affinity, so that the string '1' stays a string. The index ends in `run`, the rest of the key.
+        var tables = Tables(
+            creation: """
+                CREATE TABLE IF NOT EXISTS run_attributes (
+                    run INTEGER, name TEXT, form INTEGER, value, namespace INTEGER NOT NULL, closed_ms INTEGER NOT NULL,
+                    PRIMARY KEY (run, name, form, value)) WITHOUT ROWID;
+                CREATE INDEX IF NOT EXISTS attributes_by_value ON run_attributes (namespace, name, form, value, closed_ms);
+                """, removal: "")
+        tables.describeInBackup = { database throws(StorageError) in
+            try database.run(
+                """
+                CREATE VIEW execution_attributes AS SELECT
+                    run, name, iif(form = \(Form.bool.rawValue), iif(value, 'true', 'false'), value) AS value
+                    FROM run_attributes WHERE form <= \(Form.bool.rawValue);
+                """)
+        }
+        tables.descriptionRemoval = "DROP VIEW IF EXISTS execution_attributes;"
+        return tables
+    }
+
+    // MARK: - Writing
+
+    static func update(
+        _ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase
+    ) throws(StorageError) {
+        let before = old?.request.searchAttributes?.indexedFields ?? [:]
+        let after = new.request.searchAttributes?.indexedFields ?? [:]
+        guard !before.isEmpty || !after.isEmpty else { return }
+        let (run, end) = (StateValue.number(run.rawValue), StateValue.integer(new.listedEndMilliseconds))
+        func changed(_ fields: [String: Temporal.Payload], from others: [String: Temporal.Payload]) -> [(
+            key: String, value: Temporal.Payload
+        )] {
+            fields.filter { others[$0.key]?.data != $0.value.data || others[$0.key]?.metadata != $0.value.metadata }
+                .ordered { $0.key < $1.key }
+        }
+        for (name, _) in changed(before, from: after) {
+            try database.execute("DELETE FROM run_attributes WHERE run = ? AND name = ?", run, .text(name))
+        }
+        if let old, old.listedEndMilliseconds != new.listedEndMilliseconds {
+            try database.execute("UPDATE run_attributes SET closed_ms = ? WHERE run = ?", end, run)
+        }
+        for (name, payload) in changed(after, from: before) {
+            for (form, value) in values(of: payload) {
+                try database.execute(
+                    "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", run, .text(name),
+                    .integer(form.rawValue), value,
+                    .integer(Int64(new.namespace)), end)
+            }
+        }
+    }
+
+    static func remove(_ run: LogIndex, in database: StateDatabase) throws(StorageError) {
+        try database.execute("DELETE FROM run_attributes WHERE run = ?", .number(run.rawValue))
+    }
+
+    private static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
+        (SearchAttributeValue(payload.data)?.scalars ?? []).flatMap { scalar -> [(Form, StateValue)] in
+            switch scalar {
+            case .bool(let value): return [(.bool, .integer(value ? 1 : 0))]
+            case .integer(let number): return [(.number, .integer(number))]
+            case .fraction(let number): return [(.number, .real(number))]
+            case .text(let escaped):
+                let text = SearchAttributeValue.unescaped(escaped)
+                var values: [(Form, StateValue)] = [(.string, .text(text))]
+                if let time = SearchAttributeValue.microseconds(escaped) { values.append((.time, .integer(time))) }
+                if payload.statedType == .text { values += words(of: text).map { (.word, $0) } }
+                return values
+            }
+        }
+    }
+
+    static func words(of text: String) -> [StateValue] {
+        text.lowercased().split { !$0.isLetter && !$0.isNumber }.map { .text(String($0)) }
+    }
+
+    // MARK: - Names in use
+
+    /// Unregistered search attributes that are offered in place of a misspelled name.
+    private static let nameCountMax = 1_000
+
+    static func has(_ name: String, in namespace: Namespace.Number, _ database: StateDatabase) throws(StorageError)
+        -> Bool
+    {
+        try database.number(
+            "SELECT 1 FROM run_attributes WHERE namespace = ? AND name = ? LIMIT 1", .integer(Int64(namespace)),
+            .text(name)) == 1
+    }
+
+    /// Seeks from name to name, and reads one row of each.
+    static func names(in namespace: Namespace.Number, _ database: StateDatabase) throws(StorageError) -> [String] {
+        var names: [String] = []
+        let sql = "SELECT name FROM run_attributes WHERE namespace = ? AND name > ? ORDER BY name LIMIT 1"
+        while names.count < nameCountMax,
+            let name = try database.first(sql, [.integer(Int64(namespace)), .text(names.last ?? "")], { $0.text(0) })
+        {
+            names.append(name)
+        }
+        return names
+    }
+}

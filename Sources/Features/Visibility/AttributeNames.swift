@@ -1,0 +1,128 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// The attributes that every run has. They are columns of `run_states`.
+enum Column: String, CaseIterable, Sendable {
+    case workflowID = "WorkflowId"
+    case runID = "RunId"
+    case type = "WorkflowType"
+    case queue = "TaskQueue"
+    case status = "ExecutionStatus"
+    case parentID = "ParentWorkflowId"
+    case parentRunID = "ParentRunId"
+    case rootID = "RootWorkflowId"
+    case rootRunID = "RootRunId"
+    case start = "StartTime"
+    case execution = "ExecutionTime"
+    case close = "CloseTime"
+    case duration = "ExecutionDuration"
+    case eventCount = "HistoryLength"
+    case historyByteCount = "HistorySizeBytes"
+
+    var type: Temporal.IndexedValueType {
+        switch self {
+        case .start, .execution, .close: .datetime
+        case .duration, .eventCount, .historyByteCount: .int
+        default: .keyword
+        }
+    }
+}
+
+/// What a name in a filter means.
+enum Attribute {
+    case column(Column)
+    /// Without a type, it has the type of what it is compared with.
+    case custom(String, Temporal.IndexedValueType?)
+}
+
+/// The names that the filters of one namespace may use. Runs may have attributes that nobody has registered.
+struct AttributeNames {
+    /// Temporal's own attributes that workers may set, or that are absent because their feature is.
+    private static let predefined: SearchAttributeTypes = [
+        "BatcherNamespace": .keyword, "BatcherUser": .keyword, "TemporalChangeVersion": .keywordList,
+        "TemporalNamespaceDivision": .keyword, "TemporalSchedulePaused": .bool, "TemporalScheduledById": .keyword,
+        "TemporalScheduledStartTime": .datetime, "TemporalUsedWorkerDeploymentVersions": .keywordList,
+        "TemporalWorkerDeployment": .keyword, "TemporalWorkerDeploymentVersion": .keyword,
+        "TemporalWorkflowVersioningBehavior": .keyword,
+    ]
+
+    /// Temporal's server computes these. An empty list would be a wrong answer, so filters with them are refused.
+    private static let unmaintained: SearchAttributeTypes = [
+        "BinaryChecksums": .keywordList, "BuildIds": .keywordList, "StateTransitionCount": .int,
+        "TemporalExternalPayloadCount": .int, "TemporalExternalPayloadSizeBytes": .int,
+        "TemporalPauseInfo": .keywordList,
+        "TemporalReportedProblems": .keywordList,
+    ]
+
+    static let system: SearchAttributeTypes = Column.allCases.reduce(into: predefined.merging(unmaintained) { $1 }) {
+        $0[$1.rawValue] = $1.type
+    }
+
+    /// Unknown names of one filter that are compared with the known ones.
+    private static let checkedNameCountMax = 10
+
+    private let registered: SearchAttributeTypes
+    private var used: Set<String> = []
+    /// For an unknown name, the known one that it resembles.
+    private var suggestions: [String: String] = [:]
+
+    /// Asks the store about the names of the filter that are neither built in nor registered.
+    init(
+        of filter: FilterSyntax, registered: SearchAttributeTypes, namespace: Namespace.Number,
+        _ database: StateDatabase
+    ) throws(StorageError) {
+        self.registered = registered
+        var unknown: [String] = []
+        for name in filter.root.terms.map(\.name) where registered[name] == nil && Self.system[name] == nil {
+            if try AttributeIndex.has(name, in: namespace, database) { used.insert(name) } else { unknown.append(name) }
+        }
+        guard !unknown.isEmpty else { return }
+        let known =
+            Self.system.keys.ordered() + registered.keys.ordered() + (try AttributeIndex.names(in: namespace, database))
+        for name in unknown.prefix(Self.checkedNameCountMax) {
+            suggestions[name] = Self.closest(to: name, among: known)
+        }
+    }
+
+    func attribute(_ name: String) throws(FilterProblem) -> Attribute {
+        if let column = Column(rawValue: name) { return .column(column) }
+        if let type = registered[name] ?? Self.predefined[name] { return .custom(name, type) }
+        if Self.unmaintained[name] != nil {
+            throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")
+        }
+        if used.contains(name) { return .custom(name, nil) }
+        if let type = Self.predefined["Temporal" + name] { return .custom("Temporal" + name, type) }
+        guard let suggestion = suggestions[name] else { return .custom(name, nil) }
+        throw FilterProblem(
+            reason: "invalid search attribute: \(name) (did you mean \(suggestion)? If not, register \(name))")
+    }
+
+    /// Case does not count, and a longer name may have more mistakes.
+    private static func closest(to name: String, among known: [String]) -> String? {
+        let letters = Array(name.lowercased().utf8)
+        guard letters.count <= 64 else { return nil }
+        var best: (name: String?, distance: Int) = (nil, min(letters.count / 5, 2) + 1)
+        for other in known where abs(other.utf8.count - letters.count) < best.distance {
+            let distance = editDistance(letters, Array(other.lowercased().utf8))
+            if distance < best.distance { best = (other, distance) }
+        }
+        return best.name
+    }
+
+    /// Levenshtein's.
+    private static func editDistance(_ one: [UInt8], _ other: [UInt8]) -> Int {
+        var row = Array(0...other.count)
+        for letter in one {
+            var diagonal = row[0]
+            row[0] += 1
+            for place in other.indices {
+                let replaced = diagonal + (letter == other[place] ? 0 : 1)
+                diagonal = row[place + 1]
+                row[place + 1] = min(replaced, row[place] + 1, diagonal + 1)
+            }
+        }
+        return row[other.count]
+    }
+}

@@ -1,0 +1,225 @@
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// A filter whose names and values have been checked. Values have the units of the tables.
+typealias Condition = Logic<Term>
+
+/// What a value must be.
+enum Test: Sendable {
+    struct Bound: Sendable {
+        let value: StateValue
+        var isIncluded = true
+    }
+
+    case isSet
+    case oneOf([StateValue])
+    /// At least one bound is there.
+    case range(Bound?, Bound?)
+    case prefix(String)
+}
+
+/// One comparison. As in SQL, neither it nor its negation holds for a run that lacks the value.
+struct Term: Sendable {
+    enum Subject: Sendable {
+        case column(Column, Test)
+        case hasAttribute(String)
+        /// One of its values passes the test for its form. A run without a list has an empty one.
+        case attribute(String, [(form: AttributeIndex.Form, test: Test)], isList: Bool)
+    }
+
+    let subject: Subject
+    var isNegated = false
+}
+
+extension Logic<Term> {
+    init(_ filter: FilterSyntax, _ meaning: (String) throws(FilterProblem) -> Attribute) throws(FilterProblem) {
+        self = try filter.root.map { comparison throws(FilterProblem) in
+            Term(subject: try comparison.subject(try meaning(comparison.name)), isNegated: comparison.isNegated)
+        }
+    }
+
+    static func column(_ column: Column, _ test: Test, isNegated: Bool = false) -> Self {
+        .term(Term(subject: .column(column, test), isNegated: isNegated))
+    }
+
+    static func column(_ column: Column, is text: String) -> Self { .column(column, .oneOf([.text(text)])) }
+
+    static func status(in statuses: [Temporal.WorkflowExecutionStatus], isNegated: Bool = false) -> Self {
+        .column(.status, .oneOf(statuses.map { .integer(Int64($0.rawValue)) }), isNegated: isNegated)
+    }
+}
+
+extension StateValue {
+    /// For a column of milliseconds. All times between two of them compare alike, so the middle stands for each.
+    static func milliseconds(_ count: Int64, per unit: Int64) -> StateValue {
+        let (whole, rest) = count.quotientAndRemainder(dividingBy: unit)
+        return rest == 0 ? .integer(whole) : .real(Double(whole) + (rest > 0 ? 0.5 : -0.5))
+    }
+}
+
+extension FilterSyntax.Comparison {
+    fileprivate func subject(_ attribute: Attribute) throws(FilterProblem) -> Term.Subject {
+        switch attribute {
+        case .column(let column):
+            try checkOperator(for: column == .status && operation == .startsWith ? nil : column.type)
+            return .column(column, try test { $0.value(of: column) })
+        case .custom(let name, _) where operation == .isSet: return .hasAttribute(name)
+        case .custom(let name, let type):
+            try checkOperator(for: type ?? .keyword)
+            return .attribute(name, try tests(for: type), isList: type == .keywordList || type == .text)
+        }
+    }
+
+    private func checkOperator(for type: Temporal.IndexedValueType?) throws(FilterProblem) {
+        let isAllowed =
+            switch operation {
+            case .equal, .isSet: true
+            case .oneOf: type != .text
+            case .less, .lessOrEqual, .greater, .greaterOrEqual, .between:
+                type != .text && type != .keywordList && type != .bool
+            case .startsWith: type == .keyword
+            case .like: false
+            }
+        guard !isAllowed else { return }
+        let kind = type?.name.map { $0 + " type " } ?? ""
+        throw .unsupported("operator '\(operation.rawValue)' not supported for \(kind)search attribute '\(name)'")
+    }
+
+    private func tests(for type: Temporal.IndexedValueType?) throws(FilterProblem) -> [(
+        form: AttributeIndex.Form, test: Test
+    )] {
+        switch type {
+        case .keyword, .keywordList: return [(.string, try test(\.string))]
+        case .text: return [(.string, try test(\.string)), (.word, words)]
+        case .int, .double: return [(.number, try test(\.number))]
+        case .bool: return [(.bool, try test(\.bool))]
+        case .datetime: return [(.time, try test { $0.microseconds.map(StateValue.integer) })]
+        default: break
+        }
+        guard operation != .startsWith else { return [(.string, try test(\.string))] }
+        if literals.allSatisfy({ $0.string != nil }) {
+            if let test = try? test({ $0.exactTime.map(StateValue.integer) }) { return [(.time, test)] }
+            var tests: [(form: AttributeIndex.Form, test: Test)] = [(.string, try test(\.string))]
+            guard operation == .equal else { return tests }
+            if let test = try? test(\.bool) { tests.append((.bool, test)) }
+            return tests + [(.word, words)]
+        }
+        if let test = try? test(\.bool) { return [(.bool, test)] }
+        return [(.number, try test(\.number))]
+    }
+
+    private var words: Test {
+        guard case .text(let text)? = literals.first else { return .oneOf([]) }
+        return .oneOf(AttributeIndex.words(of: text))
+    }
+
+    private func test(_ convert: (FilterSyntax.Literal) -> StateValue?) throws(FilterProblem) -> Test {
+        let values = try literals.map { literal throws(FilterProblem) in
+            guard let value = convert(literal) else { throw .invalid("invalid \(name) value \(literal)\(advice)") }
+            return value
+        }
+        guard let first = values.first, let last = values.last else { return .isSet }
+        switch operation {
+        case .less, .lessOrEqual: return .range(nil, .init(value: first, isIncluded: operation == .lessOrEqual))
+        case .greater, .greaterOrEqual:
+            return .range(.init(value: first, isIncluded: operation == .greaterOrEqual), nil)
+        case .between: return .range(.init(value: first), .init(value: last))
+        case .startsWith: if case .text(let text) = first { return .prefix(text) }
+        case .equal, .oneOf, .like, .isSet: break
+        }
+        return .oneOf(values)
+    }
+
+    private var advice: String {
+        switch Column(rawValue: name) {
+        case .status: ""
+        case .start, .execution, .close: ": write a time like '2026-01-31T12:00:00Z', or nanoseconds since 1970"
+        case .duration: ": write a duration like '1h30m', or nanoseconds"
+        default: ": it does not have the type of the search attribute"
+        }
+    }
+}
+
+extension FilterSyntax.Literal {
+    fileprivate var string: StateValue? { if case .text(let text) = self { .text(text) } else { nil } }
+
+    fileprivate var number: StateValue? {
+        switch self {
+        case .integer(let number): .integer(number)
+        case .fraction(let number): .real(number)
+        case .text(let text): Self(number: text)?.number
+        case .bool: nil
+        }
+    }
+
+    fileprivate var bool: StateValue? {
+        switch self {
+        case .bool(true), .text("true"): .integer(1)
+        case .bool(false), .text("false"): .integer(0)
+        default: nil
+        }
+    }
+
+    /// RFC 3339, as microseconds since 1970.
+    fileprivate var exactTime: Int64? {
+        if case .text(let text) = self { SearchAttributeValue.microseconds(Array(text.utf8)[...]) } else { nil }
+    }
+
+    /// Also a date alone, which means its start in UTC.
+    fileprivate var microseconds: Int64? {
+        switch self {
+        case .integer(let nanoseconds): nanoseconds / 1_000
+        case .text(let text): exactTime ?? Self.text(text + "T00:00:00Z").exactTime
+        default: nil
+        }
+    }
+
+    fileprivate func value(of column: Column) -> StateValue? {
+        switch (column, self) {
+        case (.status, _): status.map { .integer(Int64($0)) }
+        case (.start, .integer(let count)), (.execution, .integer(let count)), (.close, .integer(let count)),
+            (.duration, .integer(let count)):
+            .milliseconds(count, per: 1_000_000)
+        case (.start, _), (.execution, _), (.close, _): microseconds.map { .milliseconds($0, per: 1_000) }
+        case (.duration, .text(let text)): Self.nanoseconds(text).map { .milliseconds($0, per: 1_000_000) }
+        case (.duration, _): nil
+        case (.eventCount, _), (.historyByteCount, _): number
+        default: string
+        }
+    }
+
+    private var status: Int32? {
+        (1...8).first { number in
+            let name = Temporal.WorkflowExecutionStatus(rawValue: number).name
+            return switch self {
+            case .integer(let written): written == number
+            case .text(let text):
+                text == name
+                    || text == "WORKFLOW_EXECUTION_STATUS"
+                        + name.map { $0.isUppercase ? "_\($0)" : $0.uppercased() }.joined()
+            default: false
+            }
+        }
+    }
+
+    /// `1h30m` and `1.5s` as in Go, `2d`, `01:30:00`, or digits alone.
+    private static func nanoseconds(_ text: String) -> Int64? {
+        if let count = Int64(text) { return count }
+        let clock = text.split(separator: ":", omittingEmptySubsequences: false)
+        var rest = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]
+        let units: [Substring: Double] = [
+            "ns": 1, "us": 1e3, "µs": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3_600e9, "d": 86_400e9,
+        ]
+        var sum = 0.0
+        repeat {
+            let digits = rest.prefix { $0.isNumber || $0 == "." }
+            let unit = rest[digits.endIndex...].prefix(while: \.isLetter)
+            guard let count = Double(digits), let factor = units[unit] else { return nil }
+            sum += count * factor
+            rest = rest[unit.endIndex...]
+        } while !rest.isEmpty
+        return Int64(exactly: sum.rounded())
+    }
+}

@@ -1,0 +1,134 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+// `ListWorkflows` of Raftoral's own API.
+extension VisibilityCalls {
+    /// Runs on a page of `ListWorkflows`, unless the caller asks for another number.
+    private static let summaryCountDefault: UInt32 = 100
+    /// Runs on a page of `ListWorkflows`.
+    private static let summaryCountMax: UInt32 = 1000
+
+    func listWorkflows(_ call: any ServiceCall, _ request: ListWorkflowsRequest) {
+        guard request.pageSize <= Self.summaryCountMax else {
+            return call.fail(.invalidArgument, "page_size is above \(Self.summaryCountMax)")
+        }
+        let after = request.query.isEmpty ? RunID(request.pageToken) : nil
+        let position = request.query.isEmpty ? nil : ListPosition(hexadecimal: request.pageToken)
+        guard request.pageToken.isEmpty || after?.group == workflows.group.id || position != nil else {
+            return call.fail(
+                .invalidArgument, "page_token '\(request.pageToken.prefix(100))' is not one that ListWorkflows gave")
+        }
+        guard let filter = filter(request.query, call) else { return }
+        let limits = workflows.node.limits
+        let scanCount = limits.workflow.listScanCountMax
+        let empty = SummaryPage(
+            countMax: Int(request.pageSize == 0 ? Self.summaryCountDefault : request.pageSize),
+            byteCountMax: limits.wire.messageByteCountMax)
+        let asked = request.conditions
+        search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+            var page = empty
+            let token =
+                request.query.isEmpty
+                ? try search.listByStart(.all(asked), before: after?.index, scanCount: scanCount, &page)?.description
+                : try search.list(.all(condition.conjuncts + asked), after: position, &page)?.hexadecimal
+            return ListWorkflowsResponse(workflows: page.summaries, nextPageToken: token ?? "").encoded()
+        }
+    }
+}
+
+extension ListWorkflowsRequest {
+    fileprivate var conditions: [Condition] {
+        let statuses = (1...7).map(Temporal.WorkflowExecutionStatus.init(rawValue:)).filter {
+            $0.workflowStatus == status
+        }
+        return (type.isEmpty ? [] : [.column(.type, is: type)]) + (status == nil ? [] : [.status(in: statuses)])
+    }
+}
+
+struct SummaryPage: Sendable {
+    let countMax: Int
+    let byteCountMax: Int
+    private(set) var summaries: [WorkflowSummary] = []
+    private var byteCount = 0
+
+    init(countMax: Int, byteCountMax: Int) { (self.countMax, self.byteCountMax) = (countMax, byteCountMax) }
+
+    var isFull: Bool { summaries.count >= countMax }
+
+    /// False: the page would no longer fit into a message. The reason of a stall may be long.
+    mutating func add(_ run: Execution, checkpointCount: Int64) -> Bool {
+        let summary = WorkflowSummary(run, checkpointCount: checkpointCount)
+        byteCount += 256 + summary.workflowID.utf8.count + summary.type.utf8.count + summary.stalled.utf8.count
+        guard byteCount <= byteCountMax || summaries.isEmpty else { return false }
+        summaries.append(summary)
+        return true
+    }
+}
+
+extension RunSearch {
+    fileprivate func list(_ condition: Condition, after position: ListPosition?, _ page: inout SummaryPage)
+        throws(StorageError) -> ListPosition?
+    {
+        var fits = true
+        var next = try list(condition, after: position, expectedCount: page.countMax) { run, checkpointCount in
+            fits = page.add(run, checkpointCount: checkpointCount)
+            return fits && !page.isFull
+        }
+        // The next page begins with the run that did not fit.
+        if !fits, let run = next?.run { next?.run = LogIndex(run.rawValue + 1) }
+        return next
+    }
+
+    /// The newest start first. Only the table has that order, so a page ends after `scanCount` runs, even if it is empty.
+    /// Returns the last run that was looked at; nil when none follows.
+    func listByStart(
+        _ condition: Condition, before: LogIndex?, scanCount: Int, _ page: inout SummaryPage
+    ) throws(StorageError) -> RunID? {
+        let all = try RunPlanner(self).everything
+        let source: SQL =
+            if condition.ends.lowest == RunTables.openMilliseconds {
+                "FROM run_states INDEXED BY runs_by_status WHERE namespace = \(namespace) AND status = 1 AND closed_ms = \(RunTables.openMilliseconds)"
+            } else if all.count <= scanCount, let range = all.ranges.first {
+                // A small namespace must not have to pass the runs of large ones.
+                range.rows
+            } else {
+                "FROM run_states NOT INDEXED WHERE 1"
+            }
+        let runs = try database.prepare(
+            sql: "SELECT run \(source) AND run < \(Int64(clamping: before?.rawValue ?? .max)) ORDER BY run DESC")
+        let check = try database.prepare(
+            sql: """
+                SELECT \(SQL.runColumns), checkpoint_count FROM run_states AS r NOT INDEXED
+                WHERE run = \(StateValue.null) AND namespace = \(namespace) AND closed_ms >= \(scope.expiryMilliseconds) AND \(condition.sql)
+                """)
+        let reader = RunReader(database, group: scope.group)
+        var (last, visitedCount): (RunID?, Int) = (nil, 0)
+        while try runs.step() {
+            if last != nil, page.isFull || visitedCount >= scanCount { return last }
+            try check.bind([.integer(runs.integer(0))])
+            if try check.step(), let run = try? reader.run(from: check),
+                !page.add(run, checkpointCount: check.integer(4))
+            {
+                return last
+            }
+            (last, visitedCount) = (RunID(group: scope.group, index: LogIndex(runs.number(0))), visitedCount + 1)
+        }
+        return nil
+    }
+}
+
+extension ListPosition {
+    fileprivate var hexadecimal: String { encoded().map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
+
+    fileprivate init?(hexadecimal text: String) {
+        let digits = text.prefix(256).compactMap(\.hexDigitValue)
+        self.init(token: stride(from: 1, to: digits.count, by: 2).map { UInt8(digits[$0 - 1] << 4 | digits[$0]) })
+        guard hexadecimal == text else { return nil }
+    }
+}

@@ -1,0 +1,155 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+struct NamespaceCalls {
+    let workflows: Workflows
+
+    /// Namespaces on a page of their list, unless the caller asks for another number.
+    private static let pageSizeDefault = 100
+    /// Namespaces on a page of their list. With the longest descriptions, a page stays below the 4 MiB that clients accept.
+    private static let pageSizeMax = 400
+
+    private var node: NodeContext { workflows.node }
+    private var rules: NamespaceRules {
+        NamespaceRules(retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin))
+    }
+
+    func register(on router: Router) {
+        router.serve(describeNamespace)
+        router.serve(listNamespaces)
+        router.serve(registerNamespace)
+        router.serve(updateNamespace)
+        router.serve(deprecateNamespace)
+        router.serve(deleteNamespace)
+    }
+
+    // MARK: - Reading
+
+    /// Workers describe their namespace when they start, which has to work during an election, too.
+    private func read(for call: any ServiceCall, _ body: @escaping (ExecutionMachine) -> Void) {
+        workflows.read(stale: workflows.group.leader == .none, for: call, body)
+    }
+
+    private func id(of namespace: Namespace) -> String { namespace.number == 0 ? node.clusterID : namespace.record.id }
+
+    /// Nil: the call has failed.
+    private func find(name: String, id: String, for call: any ServiceCall) -> Namespace? {
+        let namespaces = workflows.engine.namespaces
+        let found = id.isEmpty ? namespaces[name] : namespaces.all.first { self.id(of: $0) == id }
+        if found == nil { call.failForUnknownNamespace(id.isEmpty ? name : id) }
+        return found
+    }
+
+    private func accept(name: String, id: String, _ call: any ServiceCall) -> Bool {
+        call.accept(
+            unless: name.isEmpty == id.isEmpty ? "the request must have either the name or the id of a namespace" : nil)
+    }
+
+    func describeNamespace(_ call: any ServiceCall, _ request: Temporal.DescribeNamespaceRequest) {
+        guard accept(name: request.namespace, id: request.id, call) else { return }
+        read(for: call) { _ in
+            if let namespace = find(name: request.namespace, id: request.id, for: call) {
+                call.respond(description(of: namespace))
+            }
+        }
+    }
+
+    func listNamespaces(_ call: any ServiceCall, _ request: Temporal.ListNamespacesRequest) {
+        let token = String(decoding: request.nextPageToken, as: UTF8.self)
+        guard let first = token.isEmpty ? 0 : Namespace.Number(token) else {
+            return call.fail(
+                .invalidArgument, "next_page_token is not from a list of namespaces: begin again without a token")
+        }
+        let count = request.pageSize > 0 ? min(Int(request.pageSize), Self.pageSizeMax) : Self.pageSizeDefault
+        read(for: call) { engine in
+            let rest = engine.namespaces.all.drop { $0.number < first }
+            call.respond(
+                Temporal.ListNamespacesResponse(
+                    namespaces: rest.prefix(count).map(description(of:)),
+                    nextPageToken: rest.dropFirst(count).first.map { Array("\($0.number)".utf8) } ?? []))
+        }
+    }
+
+    /// Capabilities name only what is there: SDKs act on them.
+    private func description(of namespace: Namespace) -> Temporal.DescribeNamespaceResponse {
+        let record = namespace.record
+        let retention =
+            record.retentionMilliseconds == 0 ? NamespaceRules.foreverMilliseconds : record.retentionMilliseconds
+        return Temporal.DescribeNamespaceResponse(
+            namespaceInfo: Temporal.NamespaceInfo(
+                name: record.name, state: record.isDeprecated ? .deprecated : .registered,
+                description: record.description,
+                ownerEmail: record.ownerEmail, data: record.data, id: id(of: namespace),
+                capabilities: .init(
+                    eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
+                    workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel),
+                limits: .init(
+                    blobSizeLimitError: Int64(Validation.payloadByteCountMax),
+                    memoSizeLimitError: Int64(Validation.payloadByteCountMax))),
+            config: Temporal.NamespaceConfig(
+                workflowExecutionRetentionTtl: Temporal.Duration(milliseconds: retention),
+                historyArchivalState: .disabled,
+                visibilityArchivalState: .disabled),
+            replicationConfig: Temporal.NamespaceReplicationConfig(
+                activeClusterName: Workflows.clusterName, clusters: [.init(clusterName: Workflows.clusterName)],
+                state: .normal))
+    }
+
+    // MARK: - Changing
+
+    func registerNamespace(_ call: any ServiceCall, _ request: Temporal.RegisterNamespaceRequest) {
+        guard call.accept(unless: rules.problem(request)) else { return }
+        let record = NamespaceRecord(
+            name: request.namespace, id: node.makeRunID(), description: request.description,
+            ownerEmail: request.ownerEmail,
+            data: request.data,
+            retentionMilliseconds: NamespaceRules.milliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
+        workflows.execute(.registerNamespace(.init(record: record)), in: defaultNamespace, for: call) { _ in
+            Temporal.RegisterNamespaceResponse()
+        }
+    }
+
+    func updateNamespace(_ call: any ServiceCall, _ request: Temporal.UpdateNamespaceRequest) {
+        let name = request.namespaceName
+        workflows.read(for: call) { _ in
+            guard let namespace = find(name: name, id: "", for: call),
+                call.accept(unless: rules.problem(request, namespace.record))
+            else {
+                return
+            }
+            let info = request.updateInfo ?? .init()
+            let update = ExecutionCommand.UpdateNamespace(
+                description: info.description, ownerEmail: info.ownerEmail, data: info.data,
+                retentionMilliseconds: request.config?.workflowExecutionRetentionTtl.map {
+                    NamespaceRules.milliseconds($0) ?? -1
+                } ?? 0,
+                deprecates: info.state == .deprecated)
+            workflows.execute(.updateNamespace(update), in: name, for: call) { _ in
+                let now = description(of: workflows.engine.namespaces[name] ?? namespace)
+                return Temporal.UpdateNamespaceResponse(
+                    namespaceInfo: now.namespaceInfo, config: now.config, replicationConfig: now.replicationConfig)
+            }
+        }
+    }
+
+    func deprecateNamespace(_ call: any ServiceCall, _ request: Temporal.DeprecateNamespaceRequest) {
+        workflows.execute(.updateNamespace(.init(deprecates: true)), in: request.namespaceName, for: call) { _ in
+            Temporal.DeprecateNamespaceResponse()
+        }
+    }
+
+    func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest) {
+        guard accept(name: request.namespace, id: request.namespaceID, call) else { return }
+        workflows.read(for: call) { _ in
+            guard let record = find(name: request.namespace, id: request.namespaceID, for: call)?.record else { return }
+            workflows.execute(.deleteNamespace(.init(id: record.id)), in: record.name, for: call) { _ in
+                // Temporal renames a namespace while it deletes its runs.
+                Temporal.DeleteNamespaceResponse(deletedNamespace: "\(record.name)-deleted-\(record.id.suffix(5))")
+            }
+        }
+    }
+}

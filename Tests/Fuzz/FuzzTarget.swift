@@ -20,7 +20,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 }
 
 enum FuzzTarget: String, CaseIterable {
-    case http2, grpc, gzip, messages, requests, peers, snapshots, log
+    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -42,6 +42,7 @@ enum FuzzTarget: String, CaseIterable {
         case .peers: stepPeerMessage(bytes)
         case .snapshots: if bytes.first == 0 { restoreSnapshot(bytes) } else { assembleSnapshots(bytes) }
         case .log: decodeLog(bytes)
+        case .filters: FuzzFilters.search(bytes)
         }
     }
 }

@@ -45,6 +45,28 @@ def server(p):
 
 
 @scene
+def namespaces(p):
+    own, day = {"namespace": "scene"}, {"workflow_execution_retention_period": {"seconds": 86_400}}
+    p.attempt("RegisterNamespace", **own)
+    p.call("RegisterNamespace", description="d", owner_email="ada@example.com", data={"a": "1"}, **own, **day)
+    p.attempt("RegisterNamespace", **own, **day)
+    p.call("DescribeNamespace", **own)
+    p.call("UpdateNamespace", update_info={"data": {"b": "2"}}, config={"workflow_execution_retention_ttl": LONG}, **own)
+    p.attempt("UpdateNamespace", namespace="other")
+    p.call("DeprecateNamespace", **own)
+    p.call("DescribeNamespace", **own)
+    p.attempt("DeleteNamespace", namespace="other")
+    p.call("DeleteNamespace", **own)
+
+
+@scene
+def deletion(p):
+    p.attempt("DeleteWorkflowExecution", workflow_execution=p.execution)
+    p.start()
+    p.call("DeleteWorkflowExecution", workflow_execution=p.execution)
+
+
+@scene
 def search_attributes(p):
     p.call("AddSearchAttributes", search_attributes={"Added": "INDEXED_VALUE_TYPE_DOUBLE"})
     p.until(lambda found: "Added" in found.custom_attributes, "ListSearchAttributes")

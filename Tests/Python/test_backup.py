@@ -5,6 +5,7 @@ import threading
 
 import grpc
 import raftoral_pb2 as pb
+from many_runs import LoadedNode
 from nodes import fibonacci, free_port, json_payload, leader_and_followers, wait_for, wait_for_voters
 
 
@@ -84,7 +85,7 @@ def restore(processes, name):
     directory = f"restored-{port}"
     flags = ("--from", name, "--data-dir", directory, "--address", f"127.0.0.1:{port}")
     code, out, err = processes.run("restore", *flags)
-    assert (code, err) == (0, "") and "of the new cluster" in out
+    assert code == 0 and "of the new cluster" in out and "checking every page" in err, err
     # Never over what a node has.
     code, _, err = processes.run("restore", *flags)
     assert code == 1 and "holds node" in err
@@ -175,3 +176,25 @@ def test_what_cannot_be_restored(processes):
     (processes.directory / "b.sqlite").write_bytes(content)
     code, _, err = processes.run("restore", "--from", "b.sqlite", *flags)
     assert code == 0, err
+
+
+def test_the_views_show_the_workflows_of_both_kinds_and_all_namespaces(processes):
+    loaded = LoadedNode(processes)
+    for name in ("shop", "gone"):
+        loaded.command("namespace", "create", name, "--retention", "30d")
+        loaded.start(1, namespace=name)
+    loaded.command("namespace", "delete", "gone", "--yes")
+    result(loaded.node, start(loaded.node, "swift", 3, 0))
+    loaded.command("backup", "--out", "views.sqlite")
+    with sqlite3.connect(processes.directory / "views.sqlite") as file:
+        rows = file.execute("SELECT namespace, workflow_id, kind, type, lower(status), ended IS NULL FROM executions ORDER BY run")
+        assert rows.fetchall() == [
+            ("shop", "run-0", "temporal", "Order", "running", 1), ("default", "swift", "swift", "fibonacci", "completed", 0)]
+        assert file.execute("SELECT count(DISTINCT run) FROM execution_events JOIN executions USING (run)").fetchone() == (2,)
+
+    port = free_port()
+    code, out, err = processes.run("restore", "--from", "views.sqlite", "--data-dir", "new", "--address", f"127.0.0.1:{port}")
+    assert code == 0, out + err
+    loaded.node = processes.node("--data-dir", "new", port=port).wait_until_running()
+    assert "retention 30d" in loaded.command("namespace", "describe", "shop")
+    assert "run-0" in loaded.command("workflow", "list", "--namespace", "shop")

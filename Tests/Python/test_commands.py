@@ -202,16 +202,17 @@ def test_control_characters_do_not_reach_the_terminal(processes, node):
     # A pipe gets what was stored, a terminal what it shows.
     get = (str(processes.program), "variable", "get", "evil", "--address", node.address)
     assert processes.run(*get[1:])[1] == evil + "\n"
-    child, terminal = pty.fork()
-    if child == 0:
-        os.execv(get[0], get)
+    terminal, screen = pty.openpty()
+    child = subprocess.Popen(get, stdout=screen, stderr=screen)
+    os.close(screen)
     shown = b""
     try:
         while piece := os.read(terminal, 4096):
             shown += piece
     except OSError:
         pass  # how a terminal ends
-    os.waitpid(child, 0)
+    os.close(terminal)
+    assert child.wait() == 0
     assert shown.decode() == "\\u001b[2J\\u009b31m\\u202e\r\n"
 
 

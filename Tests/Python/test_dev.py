@@ -107,6 +107,10 @@ def test_the_sdk_starts_it_with_all_its_options(program, tmp_path):
                 assert await client.execute_workflow(Parent.run, id="parent", task_queue="q") == "hello"
         async with await environment() as second:
             assert await second.client.get_workflow_handle("parent").result() == "hello"
+            default = await Client.connect(second.client.service_client.config.target_host)
+            assert (await default.count_workflows()).count == 0
+            listed = await default.operator_service.list_search_attributes(ListSearchAttributesRequest(namespace="default"))
+            assert "Tags" in listed.custom_attributes
 
     run(body())
 
@@ -120,7 +124,7 @@ def test_each_flag_without_effect_gets_a_line(processes):
         "--dynamic-config-value=a.b=1",
         "--log-config",
     ]
-    assert "also named shop" in program.out.text
+    assert "Namespace: default, shop" in program.out.text
 
 
 @pytest.mark.parametrize(

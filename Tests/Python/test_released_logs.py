@@ -26,6 +26,12 @@ def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
             assert [len(answer["workflows"])] == listed_counts
             known = {run["run_id"] for run in view["answer"]["workflows"]}
             answer["workflows"] = [run for run in answer["workflows"] if run["run_id"] in known]
+        if view["method"].endswith(".ListWorkflowExecutions"):
+            # 0.2.0 ordered by the start. Temporal's order has running workflows first, and then the others by their end.
+            ends = [run.get("close_time", {"seconds": 1 << 60}) for run in answer["executions"]]
+            assert ends == sorted(ends, key=lambda end: (end["seconds"], end.get("nanos", 0)), reverse=True)
+            for runs in (answer["executions"], view["answer"]["executions"]):
+                runs.sort(key=lambda run: run["execution"]["run_id"])
         return answer
 
     with caller.channel:

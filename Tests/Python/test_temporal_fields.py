@@ -85,7 +85,7 @@ def names_read(message):
 # The requests whose namespace the router checks.
 ROUTED_BY_NAMESPACE = {
     f"{name}Request"
-    for name in re.findall(r'/(\w+)",.* hasNamespace: true', (REPOSITORY / "Sources/Generated/Messages/Methods.swift").read_text())
+    for name in re.findall(r'/(\w+)",.* namespace: \.existing', (REPOSITORY / "Sources/Generated/Messages/Methods.swift").read_text())
 }
 
 
@@ -153,7 +153,10 @@ def test_each_refused_field_fails_its_request_and_names_its_feature(call):
     assert len(cases) > 40
     for method, route in cases:
         field = route[-1]
-        content = encoded(1000, 1) if field.message_type else RULES.accepted_up_to(field) + 1
+        if field.type == Field.TYPE_STRING:
+            content = b"text"
+        else:
+            content = encoded(1000, 1) if field.message_type else RULES.accepted_up_to(field) + 1
         error = failure(functools.partial(call.send, method, nested(route, content)))
         path = ".".join(step.name for step in route)
         assert error.code() == grpc.StatusCode.INVALID_ARGUMENT, (method, path)

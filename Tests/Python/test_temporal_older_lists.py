@@ -43,7 +43,7 @@ def test_open_and_closed_workflows_are_filtered_by_id_type_and_status(call):
     assert listed(call, OPEN, execution_filter={"workflow_id": "it's"}) == ["it's"]
     assert listed(call, OPEN, execution_filter={"workflow_id": "completed"}) == []
     assert listed(call, OPEN, type_filter={"name": "A"}) == ["first"]
-    assert listed(call, CLOSED) == ["completed", "terminated"]
+    assert listed(call, CLOSED) == ["terminated", "completed"]
     run_id = info(call, "completed").execution.run_id
     assert listed(call, CLOSED, execution_filter={"workflow_id": "completed", "run_id": run_id}) == ["completed"]
     assert listed(call, CLOSED, execution_filter={"workflow_id": "terminated", "run_id": run_id}) == []
@@ -66,7 +66,7 @@ def test_times_select_open_workflows_by_their_start_and_closed_ones_by_their_end
     ("method", "fields", "expected"),
     [
         (OPEN, {"maximum_page_size": 1}, ["it's", "first"]),
-        (CLOSED, {"maximum_page_size": 1}, ["completed", "terminated"]),
+        (CLOSED, {"maximum_page_size": 1}, ["terminated", "completed"]),
         (SCAN, {"page_size": 1, "query": "WorkflowType = 'A'"}, ["first", "terminated"]),
     ],
 )

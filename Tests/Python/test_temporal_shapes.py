@@ -29,7 +29,7 @@ EXCEPTIONS = {
         "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "GetClusterInfoResponse.*failover_version*",
         "NamespaceConfig.custom_search_attribute_aliases/*", "TaskIdBlock.*", "TaskQueueStatus.*_level",
     ],
-    "SDKs read the name of the namespace, and there is only one": ["*namespace_id"],
+    "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [
         "ListSearchAttributesResponse.system_attributes/*", "GetSearchAttributesResponse.keys/*",
         "SearchAttributes.indexed_fields/BuildIds", "SearchAttributes.indexed_fields/BinaryChecksums",

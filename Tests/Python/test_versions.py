@@ -2,17 +2,25 @@
 this; RAFTORAL_PREVIOUS is its program."""
 
 import asyncio
+import collections
+import contextlib
+import hashlib
 import os
 import pathlib
 import random
+import re
 import signal
+import sqlite3
 
 import pytest
 import raftoral_pb2 as pb
 import stored_runs
 from nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
 from releases import RELEASES, TEMPORAL_LEVEL, unpack
+from temporal_player import Player, payloads
 from test_compat import Stored, check_requests, check_workflows
+from test_disks import disks  # noqa: F401
+from test_disks import start as start_on
 from test_kill_nine import Load, check_digests, check_results, check_values
 from workflows_in_flight import WorkflowsInFlight
 
@@ -20,6 +28,8 @@ PREVIOUS = os.environ.get("RAFTORAL_PREVIOUS")
 pytestmark = pytest.mark.skipif(not PREVIOUS, reason="RAFTORAL_PREVIOUS is not set: make versions")
 # The first protocol level that `cluster upgrade` accepts.
 FUNCTIONS_LEVEL = 5
+# The first protocol level whose programs have the present state store.
+STORE_LEVEL = 7
 
 
 @pytest.fixture
@@ -38,6 +48,20 @@ def exchange(nodes, place, version):
     nodes[place] = version.node(port=node.port).wait_until_running()
     goal = {g.group_id: g.applied_index for n in nodes for g in n.status().groups}
     wait_for("it has caught up", lambda: all(g.applied_index >= goal[g.group_id] for g in nodes[place].status().groups))
+
+
+def go_back_and_forth(nodes, place, previous, processes):
+    """The previous program refuses a store that was migrated, and leaves it as it is."""
+    node = nodes[place]
+    if node.status().protocol_level >= STORE_LEVEL:
+        exchange(nodes, place, previous)
+        exchange(nodes, place, processes)
+        return
+    node.send(signal.SIGTERM)
+    assert node.wait() == 0, node.err.text
+    back = previous.node(port=node.port)
+    assert back.wait() == 1 and "format version" in back.err.text, back.err.text
+    nodes[place] = processes.node(port=node.port).wait_until_running()
 
 
 class Cluster:
@@ -82,20 +106,21 @@ def wait_for_own_level(nodes):
     return level
 
 
-def test_rolling_upgrade_and_the_way_back(processes, previous):
+def test_rolling_upgrade(processes, previous):
     cluster = Cluster(previous.cluster(3), random.Random(1))
     try:
         old_level = cluster.nodes[0].status().protocol_level
         cluster.goes_on()
         leader, _ = leader_and_followers(cluster.nodes)
-        # A follower, then the leader; the first goes back while the last is still old, and forth again.
+        # A follower, then the leader; the first tries to go back while the last is still old.
         second = cluster.nodes.index(leader)
         first, third = (place for place in range(3) if place != second)
-        for place, version in [
-            (first, processes), (second, processes), (first, previous), (first, processes), (third, processes)
-        ]:
-            cluster.exchange(place, version)
-            if place == first and version is processes:
+        for place in (first, second, third):
+            cluster.exchange(place, processes)
+            if place == second:
+                go_back_and_forth(cluster.nodes, first, previous, processes)
+                cluster.goes_on()
+            if place == first:
                 assert cluster.nodes[first].status().protocol_level == old_level
                 code, _, err = upgrade_workflows(processes, cluster.nodes[first])
                 if old_level < FUNCTIONS_LEVEL:
@@ -131,7 +156,7 @@ def test_rolling_upgrade_and_the_way_back(processes, previous):
     cluster.check()
 
 
-def test_temporal_workflows_outlive_a_rolling_upgrade_and_the_way_back(processes, previous):
+def test_temporal_workflows_outlive_a_rolling_upgrade(processes, previous):
     nodes = previous.cluster(3)
     if nodes[0].status().protocol_level < TEMPORAL_LEVEL:
         pytest.skip("the previous version has no Temporal workflows")
@@ -146,9 +171,9 @@ def test_temporal_workflows_outlive_a_rolling_upgrade_and_the_way_back(processes
         wait_for("it leads", lambda: all(node.group().leader_node_id == wanted for node in nodes))
 
     flight.advance()
-    # Node 2 stays old. The leaders are new, old, old again after the way back, and new.
-    for place, version, leader in [(0, processes, 0), (1, processes, 2), (0, previous, 0), (0, processes, 1)]:
-        exchange(nodes, place, version)
+    # Node 2 stays old. The leaders are new, old, and new.
+    for place, leader in [(0, 0), (1, 2), (0, 1)]:
+        exchange(nodes, place, processes)
         lead(leader)
         flight.advance()
         if leader == 2:
@@ -169,9 +194,9 @@ def test_workflows_of_the_first_release_are_converted_beside_the_previous_one(pr
     first = previous.node("--data-dir", "stopped").wait_until_running()
     nodes = [first] + [previous.node("--peers", first.address, "--discovery-timeout", 300).wait_until_running() for _ in range(2)]
     wait_for_voters(first, 3)
-    # A follower proposes the conversion to a leader of the previous version, and can still go back.
-    for version in (processes, previous):
-        exchange(nodes, 1, version)
+    # A follower proposes the conversion to a leader of the previous version. Then that leader follows.
+    for place in (1, 0):
+        exchange(nodes, place, processes)
         for node in nodes[1::-1]:
             check_workflows(node, stored)
             check_requests(node, stored)
@@ -206,3 +231,102 @@ def test_a_backup_of_the_previous_version_is_restored(processes, previous):
     assert code == 0, out + err
     cluster.nodes = [processes.node("--data-dir", "restored", port=node.port).wait_until_running()]
     cluster.check()
+
+
+# MARK: Migration of the state store
+
+
+def needs_migration(node):
+    if node.status().protocol_level not in range(TEMPORAL_LEVEL, STORE_LEVEL):
+        pytest.skip("the previous version has no Temporal workflows, or the present state store")
+
+
+def start_large_runs(node, count, prefix="large"):
+    """Of 1 MB each, so that a node stores some of them, and has the others only in its log."""
+    player = Player(node.channel, prefix)
+    for number in range(count):
+        player.start(workflow_id=f"{prefix}-{number}", input=payloads(os.urandom(500_000).hex()))
+        if number % 3 == 0:
+            player.terminate(workflow_execution={"workflow_id": f"{prefix}-{number}"})
+
+
+def runs_in_backup(program, node):
+    """Every run of this node's own store, with its state and a digest of its history."""
+    code, out, err = program.run("backup", "--out", "runs.sqlite", "--force", "--address", node.address)
+    assert code == 0, out + err
+    with contextlib.closing(sqlite3.connect(program.directory / "runs.sqlite")) as file:
+        digests = collections.defaultdict(hashlib.sha256)
+        for run, events in file.execute("SELECT run, events FROM execution_events ORDER BY run, first_event"):
+            digests[run].update(events)
+        rows = file.execute("SELECT run, workflow_id, run_id, status, state FROM executions")
+        return {run: (digests[run].hexdigest(), *rest) for run, *rest in rows}
+
+
+def histories(runs):
+    return {run: found[:4] for run, found in runs.items()}
+
+
+def test_nodes_that_were_killed_at_different_indexes_end_equal(processes, previous):
+    nodes = previous.cluster(3)
+    needs_migration(nodes[0])
+    stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, nodes[0]), PATIENCE))
+    leader, (early, late) = leader_and_followers(nodes)
+    start_large_runs(leader, 10, "first")
+    # A backup makes its node store all that it has applied, so the stores differ, too.
+    runs_in_backup(previous, early)
+    early.end()
+    start_large_runs(leader, 10, "second")
+    runs_in_backup(previous, late)
+    start_large_runs(leader, 5, "third")
+    late.end()
+    # This start stays in the log of the leader alone.
+    player = Player(leader.channel, "unacknowledged")
+    player.attempt("StartWorkflowExecution", within=0.5, **player.start_request())
+    leader.end()
+
+    nodes = [processes.node(port=node.port) for node in (early, late, leader)]
+    for node in nodes:
+        node.wait_until_running()
+    wait_for_own_level(nodes)
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], stored), PATIENCE))
+    check_digests(nodes)
+    found = [runs_in_backup(processes, node) for node in nodes]
+    assert found[0] == found[1] == found[2]
+    assert sum(run[1].startswith(("first-", "second-", "third-")) for run in found[0].values()) == 25
+
+
+def test_a_migration_that_is_killed_continues(processes, previous):
+    [old] = previous.cluster(1)
+    needs_migration(old)
+    start_large_runs(old, 200)
+    before = runs_in_backup(previous, old)
+    old.end()
+
+    def progress(node):
+        return [(int(done), int(total)) for done, total in re.findall(r"migrating .*: (\d+) of (\d+) runs", node.out.text + node.err.text)]
+
+    killed = processes.node(port=old.port)
+    wait_for("some runs are migrated", lambda: any(done for done, _ in progress(killed)))
+    killed.end()
+    node = processes.node(port=old.port).wait_until_running()
+    assert progress(killed)[0] == (0, 200) and 0 < progress(node)[0][1] < 200
+    assert histories(runs_in_backup(processes, node)) == histories(before)
+
+
+def test_a_migration_without_disk_space_is_refused_before_it_begins(processes, previous, disks):  # noqa: F811
+    disk = disks(megabytes=400)
+    old = start_on(previous, disk, "--bootstrap").wait_until_running()
+    needs_migration(old)
+    start_large_runs(old, 30)
+    before = runs_in_backup(previous, old)
+    old.send(signal.SIGTERM)
+    assert old.wait() == 0
+    disk.fill_but_for(20_000_000)
+    refused = start_on(processes, disk, port=old.port)
+    assert refused.wait() == 1
+    assert re.search(r"migrate.*this needs \d+ bytes, and \d+ are free", refused.err.text), refused.err.text
+    disk.free()
+    for version in (previous, processes):
+        node = start_on(version, disk, port=old.port).wait_until_running()
+        assert histories(runs_in_backup(version, node)) == histories(before)
+        node.end()

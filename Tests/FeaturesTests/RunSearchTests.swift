@@ -91,12 +91,12 @@ final class RunSearchTests: XCTestCase {
         }
         for place in 4..<60 { store.end(place) }
         for (filter, indexes) in [
-            ("WorkflowType = 'Order' AND WorkflowId = 'w-7'", ["runs_by_workflow"]),
-            ("WorkflowId STARTS_WITH 'w-' AND WorkflowType = 'Rare'", ["runs_by_type"]),
-            ("WorkflowType = 'Order' AND ExecutionStatus = 'Running'", ["runs_by_status"]),
+            ("WorkflowType = 'Order' AND WorkflowId = 'w-7'", ["states_by_workflow"]),
+            ("WorkflowId STARTS_WITH 'w-' AND WorkflowType = 'Rare'", ["states_by_type"]),
+            ("WorkflowType = 'Order' AND ExecutionStatus = 'Running'", ["states_by_status"]),
             ("ExecutionStatus = 'Completed' AND Size > 57", ["attributes_by_value"]),
-            ("ParentWorkflowId = 'p' OR RunId = 'run-9'", ["runs_by_parent", "runs_by_run_id"]),
-            ("WorkflowId = 'w-7' OR TaskQueue = 'q'", ["runs_by_end"]),
+            ("ParentWorkflowId = 'p' OR RunId = 'run-9'", ["states_by_parent", "runs_by_run_id"]),
+            ("WorkflowId = 'w-7' OR TaskQueue = 'q'", ["states_by_end"]),
         ] {
             let condition = try store.condition(filter)
             let ranges = try store.read { search throws(StorageError) in

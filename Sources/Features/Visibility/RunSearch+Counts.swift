@@ -12,7 +12,7 @@ extension RunSearch {
         if let exceptions = try exceptions(to: condition.conjuncts.filter { !$0.isCounted }) {
             try add("SELECT status, count FROM run_counts AS r WHERE namespace = \(namespace) AND \(counted.sql)")
             let expired: SQL =
-                "FROM run_states INDEXED BY runs_by_end WHERE namespace = \(namespace) AND closed_ms < \(scope.expiryMilliseconds)"
+                "FROM run_states INDEXED BY states_by_end WHERE namespace = \(namespace) AND closed_ms < \(scope.expiryMilliseconds)"
             for rows in [expired] + exceptions { try add("SELECT r.status, -1 \(Self.join(rows, counted))") }
             return counts.filter { $0.value > 0 }
         }
@@ -43,7 +43,7 @@ extension RunSearch {
         guard conditions.count == 1, case .term(let term) = first, !term.isNegated,
             case .column(.workflowID, .prefix(let text)) = term.subject
         else { return nil }
-        let all: SQL = "FROM run_states INDEXED BY runs_by_workflow WHERE namespace = \(namespace)"
+        let all: SQL = "FROM run_states INDEXED BY states_by_workflow WHERE namespace = \(namespace)"
         let ranges: [SQL] = [
             "\(all) AND workflow_id < \(.text(text))", "\(all) AND workflow_id > \(.text(text)) || x'ff'",
         ]

@@ -37,7 +37,7 @@ struct RunPlanner {
         RunSource(
             ranges: [
                 .init(
-                    rows: "FROM run_states INDEXED BY runs_by_end WHERE namespace = \(search.namespace)",
+                    rows: "FROM run_states INDEXED BY states_by_end WHERE namespace = \(search.namespace)",
                     isOrdered: true)
             ], count: total)
     }
@@ -93,20 +93,20 @@ struct RunPlanner {
             "FROM run_attributes INDEXED BY attributes_by_value WHERE namespace = \(search.namespace) AND name = \(.text(name))"
         }
         if case .column(.status, _) = term.subject {
-            return runs("runs_by_status", "status", .oneOf(term.statuses.map(StateValue.integer)))
+            return runs("states_by_status", "status", .oneOf(term.statuses.map(StateValue.integer)))
         }
         guard !term.isNegated else { return nil }
         switch term.subject {
-        case .column(.workflowID, let test): return runs("runs_by_workflow", "workflow_id", test)
-        case .column(.type, let test): return runs("runs_by_type", "type", test)
-        case .column(.parentID, let test): return runs("runs_by_parent", "parent_id IS NOT NULL AND parent_id", test)
+        case .column(.workflowID, let test): return runs("states_by_workflow", "workflow_id", test)
+        case .column(.type, let test): return runs("states_by_type", "type", test)
+        case .column(.parentID, let test): return runs("states_by_parent", "parent_id IS NOT NULL AND parent_id", test)
         case .column(.rootID, let test):
-            return runs("runs_by_root", "root_id IS NOT NULL AND root_id", test)
-                + runs("runs_by_workflow", "workflow_id", test)
+            return runs("states_by_root", "root_id IS NOT NULL AND root_id", test)
+                + runs("states_by_workflow", "workflow_id", test)
         case .column(.runID, .isSet): return nil
         case .column(.runID, let test):
             let rows: SQL =
-                "FROM run_states INDEXED BY runs_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql("run_id"))"
+                "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql("run_id"))"
             return [.init(rows: rows, isOrdered: false)]
         case .column: return nil
         case .hasAttribute(let name): return [.init(rows: attributes(name), isOrdered: false, hasRepeats: true)]

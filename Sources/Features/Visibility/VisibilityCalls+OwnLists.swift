@@ -93,7 +93,7 @@ extension RunSearch {
         let all = try RunPlanner(self).everything
         let source: SQL =
             if condition.ends.lowest == RunTables.openMilliseconds {
-                "FROM run_states INDEXED BY runs_by_status WHERE namespace = \(namespace) AND status = 1 AND closed_ms = \(RunTables.openMilliseconds)"
+                "FROM run_states INDEXED BY states_by_status WHERE namespace = \(namespace) AND status = 1 AND closed_ms = \(RunTables.openMilliseconds)"
             } else if all.count <= scanCount, let range = all.ranges.first {
                 // A small namespace must not have to pass the runs of large ones.
                 range.rows

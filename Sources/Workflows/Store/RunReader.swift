@@ -29,7 +29,7 @@ package struct RunReader {
             case .newest(let namespace, let id):
                 (
                     """
-                    SELECT run, superseded FROM run_states INDEXED BY runs_by_workflow WHERE namespace = ? AND workflow_id = ?
+                    SELECT run, superseded FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
                     ORDER BY closed_ms DESC, run DESC LIMIT 1
                     """, [.integer(Int64(namespace)), .text(id.text)]
                 )
@@ -128,7 +128,7 @@ package struct RunReader {
         // Many runs may be due in one millisecond, and SQLite seeks to a rowid only behind an equality.
         for condition in ["due_ms = ?1 AND run >= ?2", "due_ms > ?1 AND ?2 >= 0"] {
             try database.each(
-                "SELECT due_ms, run FROM run_states INDEXED BY runs_by_deadline WHERE \(condition) ORDER BY due_ms, run LIMIT ?3",
+                "SELECT due_ms, run FROM run_states INDEXED BY states_by_deadline WHERE \(condition) ORDER BY due_ms, run LIMIT ?3",
                 [.integer(first.milliseconds), .number(first.run.rawValue), .integer(Int64(count - found.count))]
             ) { found.append(.init(milliseconds: $0.integer(0), run: LogIndex($0.number(1)))) }
         }
@@ -156,7 +156,7 @@ package struct RunReader {
             }
         }
         try database.each(
-            "SELECT run, owner, owner_incarnation FROM run_states INDEXED BY runs_by_owner WHERE owner IS NOT NULL", []
+            "SELECT run, owner, owner_incarnation FROM run_states INDEXED BY states_by_owner WHERE owner IS NOT NULL", []
         ) {
             totals.owners.append(
                 (LogIndex($0.number(0)), RunOwner(node: NodeID($0.number(1)), incarnation: Incarnation($0.number(2)))))

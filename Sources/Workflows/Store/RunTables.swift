@@ -17,17 +17,17 @@ package enum RunTables {
             status INTEGER NOT NULL, closed_ms INTEGER NOT NULL, closed_index INTEGER NOT NULL,
             event_count INTEGER NOT NULL, history_bytes INTEGER NOT NULL, checkpoint_count INTEGER NOT NULL,
             due_ms INTEGER, owner INTEGER, owner_incarnation INTEGER, remembered INTEGER NOT NULL, state BLOB NOT NULL);
-        CREATE INDEX IF NOT EXISTS runs_by_end ON run_states (namespace, closed_ms);
-        CREATE INDEX IF NOT EXISTS runs_by_workflow ON run_states (namespace, workflow_id, closed_ms);
-        CREATE INDEX IF NOT EXISTS runs_by_type ON run_states (namespace, type, closed_ms);
-        CREATE INDEX IF NOT EXISTS runs_by_status ON run_states (namespace, status, closed_ms);
-        CREATE INDEX IF NOT EXISTS runs_by_parent ON run_states (namespace, parent_id, closed_ms) WHERE parent_id IS NOT NULL;
-        CREATE INDEX IF NOT EXISTS runs_by_root ON run_states (namespace, root_id, closed_ms) WHERE root_id IS NOT NULL;
-        CREATE INDEX IF NOT EXISTS runs_by_run_id ON run_states (run_id);
-        CREATE INDEX IF NOT EXISTS runs_by_request ON run_states (namespace, request_id) WHERE request_id IS NOT NULL;
-        CREATE INDEX IF NOT EXISTS runs_by_deadline ON run_states (due_ms) WHERE due_ms IS NOT NULL;
-        CREATE INDEX IF NOT EXISTS runs_by_owner ON run_states (owner, owner_incarnation) WHERE owner IS NOT NULL;
-        CREATE INDEX IF NOT EXISTS runs_by_memory ON run_states (remembered) WHERE remembered = 1;
+        CREATE INDEX IF NOT EXISTS states_by_end ON run_states (namespace, closed_ms);
+        CREATE INDEX IF NOT EXISTS states_by_workflow ON run_states (namespace, workflow_id, closed_ms);
+        CREATE INDEX IF NOT EXISTS states_by_type ON run_states (namespace, type, closed_ms);
+        CREATE INDEX IF NOT EXISTS states_by_status ON run_states (namespace, status, closed_ms);
+        CREATE INDEX IF NOT EXISTS states_by_parent ON run_states (namespace, parent_id, closed_ms) WHERE parent_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS states_by_root ON run_states (namespace, root_id, closed_ms) WHERE root_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS states_by_run_id ON run_states (run_id);
+        CREATE INDEX IF NOT EXISTS states_by_request ON run_states (namespace, request_id) WHERE request_id IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS states_by_deadline ON run_states (due_ms) WHERE due_ms IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS states_by_owner ON run_states (owner, owner_incarnation) WHERE owner IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS states_by_memory ON run_states (remembered) WHERE remembered = 1;
         CREATE TABLE IF NOT EXISTS run_events (run INTEGER NOT NULL, first_event INTEGER NOT NULL, events BLOB NOT NULL);
         CREATE UNIQUE INDEX IF NOT EXISTS events_by_run ON run_events (run, first_event);
         CREATE TABLE IF NOT EXISTS run_tasks (
@@ -69,7 +69,7 @@ package enum RunTables {
         throws(StorageError)
     {
         var all = ChunkedSortedSet<UInt64>()
-        for list in ["NOT INDEXED", "INDEXED BY runs_by_end", "INDEXED BY runs_by_run_id"] {
+        for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY runs_by_run_id"] {
             try? source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) }
         }
         let reader = RunReader(source, group: .firstWorkflows)

@@ -182,7 +182,7 @@ package struct RunWriter {
     {
         var runs: [(index: LogIndex, byteCount: Int64)] = []
         try database.each(
-            "SELECT run, history_bytes FROM run_states INDEXED BY runs_by_end WHERE \(condition) ORDER BY closed_ms LIMIT ?",
+            "SELECT run, history_bytes FROM run_states INDEXED BY states_by_end WHERE \(condition) ORDER BY closed_ms LIMIT ?",
             values + [.integer(Int64(max(0, budget.runCount)))]
         ) { runs.append((LogIndex($0.number(0)), $0.integer(1))) }
         for run in runs where !budget.isSpent {
@@ -207,7 +207,7 @@ package struct RunWriter {
         // The run before it must not become the newest of its workflow: replicas delete at different times.
         try database.execute(
             """
-            UPDATE run_states SET superseded = 1 WHERE run = (SELECT run FROM run_states INDEXED BY runs_by_workflow
+            UPDATE run_states SET superseded = 1 WHERE run = (SELECT run FROM run_states INDEXED BY states_by_workflow
             WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms <= ?3 AND run < ?4 ORDER BY closed_ms DESC, run DESC LIMIT 1)
             """, .integer(row.counted.namespace), .text(row.id), .integer(row.end), index)
         for other in indexes { try other.remove(run, in: database) }

@@ -38,7 +38,24 @@ final class ScenarioWorker {
     private func take(_ task: WorkflowTask?) {
         guard let task, !task.taskToken.isEmpty else { return }
         let dropPerMille = client.simulation.isRough ? client.simulation.profile.workers?.dropPerMille ?? 0 : 0
-        if client.random.chance(perMille: dropPerMille / 2) { client.disturb() } else { onTask(task) }
+        if client.random.chance(perMille: dropPerMille / 2) { client.disturb() } else { readPages(of: task) }
+    }
+
+    /// The task of a run whose history has left memory comes with the first events only.
+    private func readPages(of task: WorkflowTask) {
+        guard !task.nextPageToken.isEmpty else { return onTask(task) }
+        let request = Temporal.GetWorkflowExecutionHistoryRequest(
+            namespace: "default", execution: task.workflowExecution, nextPageToken: task.nextPageToken)
+        client.call(
+            Path.getWorkflowExecutionHistory, request, Temporal.GetWorkflowExecutionHistoryResponse.self, over: polls,
+            expects: { $0.code == .notFound }
+        ) { [unowned self] result in
+            guard let page = try? result.get() else { return client.disturb() }
+            var task = task
+            task.history += page.history
+            task.nextPageToken = page.nextPageToken
+            readPages(of: task)
+        }
     }
 
     /// - Parameter mayBeRefused: its commands are invalid on purpose.
@@ -79,7 +96,10 @@ final class ScenarioWorker {
 
 extension Temporal.PollWorkflowTaskQueueResponse {
     /// Without the events after the first page, which no scenario reaches.
-    var events: [Temporal.HistoryEvent] { Temporal.events(of: history) }
+    var events: [Temporal.HistoryEvent] {
+        // Pages that were read later may have events from after the start of the task.
+        Temporal.events(of: history).filter { startedEventID == 0 || $0.eventID <= startedEventID }
+    }
 
     func completion(_ commands: [Temporal.Command.Attributes] = []) -> Temporal.RespondWorkflowTaskCompletedRequest {
         Temporal.RespondWorkflowTaskCompletedRequest(

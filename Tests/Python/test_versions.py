@@ -194,8 +194,8 @@ def test_workflows_of_the_first_release_are_converted_beside_the_previous_one(pr
     first = previous.node("--data-dir", "stopped").wait_until_running()
     nodes = [first] + [previous.node("--peers", first.address, "--discovery-timeout", 300).wait_until_running() for _ in range(2)]
     wait_for_voters(first, 3)
-    # A follower proposes the conversion to a leader of the previous version. Then that leader follows.
-    for place in (1, 0):
+    # A follower proposes the conversion to a leader of the previous version. Then the other follower is upgraded.
+    for place in (1, 2):
         exchange(nodes, place, processes)
         for node in nodes[1::-1]:
             check_workflows(node, stored)

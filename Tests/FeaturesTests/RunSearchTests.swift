@@ -95,7 +95,7 @@ final class RunSearchTests: XCTestCase {
             ("WorkflowId STARTS_WITH 'w-' AND WorkflowType = 'Rare'", ["states_by_type"]),
             ("WorkflowType = 'Order' AND ExecutionStatus = 'Running'", ["states_by_status"]),
             ("ExecutionStatus = 'Completed' AND Size > 57", ["attributes_by_value"]),
-            ("ParentWorkflowId = 'p' OR RunId = 'run-9'", ["states_by_parent", "runs_by_run_id"]),
+            ("ParentWorkflowId = 'p' OR RunId = 'run-9'", ["states_by_parent", "states_by_run_id"]),
             ("WorkflowId = 'w-7' OR TaskQueue = 'q'", ["states_by_end"]),
         ] {
             let condition = try store.condition(filter)

@@ -229,10 +229,18 @@ extension Temporal.Message {
 }
 
 extension ExecutionMachine {
-    /// As a node reads it from its store.
+    var rememberedRuns: [Execution] { cache.runs.filter { !$0.isForgotten } }
+
+    /// As a node reads it from its store, with all runs in memory.
     func reloaded() throws -> ExecutionMachine {
         let copy = ExecutionMachine(group: group, limits: limits)
-        try copy.restore(takeChanges(isWhole: true).changed, newestForgotten: newestForgotten)
+        copy.restore(storedState, namespaces: namespaces.all.map(\.record))
+        let runs = try rememberedRuns.map { try Execution(of: $0.wholeState, id: $0.id, history: $0.history.bytes) }
+        var totals = StoredTotals()
+        totals.runningCounts[0] = runs.count(where: \.isRunning)
+        totals.owners = runs.compactMap { run in run.activeOwner.map { (run.id.index, $0) } }
+        copy.restore(totals, remembering: runs)
+        copy.cache.isComplete = true
         return copy
     }
 }

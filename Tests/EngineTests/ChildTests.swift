@@ -116,7 +116,11 @@ final class ChildTests: XCTestCase {
         bench.complete(bench.take("b"), child("c"))
         XCTAssertEqual(bench.run("c").root, bench.run.execution)
         bench.terminate()
-        for id in ["a", "b", "c"] { XCTAssertEqual(bench.run(id).state.status, .terminated, id) }
+        for (id, left) in [("a", 2), ("b", 1), ("c", 0)] {
+            XCTAssertEqual(bench.run(id).state.status, .terminated, id)
+            XCTAssertEqual(bench.machine.runningCount, left, "each generation takes an entry")
+            bench.pass(0)
+        }
         XCTAssertEqual(bench.machine.runningCount, 0)
     }
 

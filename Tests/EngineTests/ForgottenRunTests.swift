@@ -4,9 +4,9 @@ import XCTest
 
 @testable import RaftoralEngine
 
-/// Starts whose workflow id may have had a run that the machine has forgotten.
+/// Below protocol level 7: starts whose workflow id may have had a run that the machine has forgotten.
 final class ForgottenRunTests: XCTestCase {
-    private let bench = Bench()
+    private let bench = Bench(level: 6)
 
     /// Run 1 has ended first, so that its end is the first to be forgotten.
     private func forget() {
@@ -75,6 +75,15 @@ final class ForgottenRunTests: XCTestCase {
         bench.terminate()
         XCTAssertEqual(bench.machine.newestForgotten, 2)
         let reloaded = try bench.machine.reloaded()
-        XCTAssertEqual(reloaded.functionsByRequest, bench.machine.functionsByRequest)
+        let name = RunName.request(0, UTF8Key("r"))
+        XCTAssertEqual(reloaded.lookUp(name)?.id, bench.machine.lookUp(name)?.id)
+    }
+
+    func test_level7FindsForgottenRunsAgain() {
+        forget()
+        bench.apply(.raiseLevel(.init(level: 7)))
+        guard case .refused(.alreadyEnded(_, "run-1", _, _)) = start(.rejectDuplicate, nil) else {
+            return XCTFail("the id has had a run")
+        }
     }
 }

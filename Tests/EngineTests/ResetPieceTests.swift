@@ -5,7 +5,7 @@ import XCTest
 @testable import RaftoralEngine
 
 final class ResetPieceTests: XCTestCase {
-    private let bench = Bench()
+    private let bench = Bench(level: 6)
     /// Of the run of `w`, which the machine has forgotten.
     private var bytes: [UInt8] = []
 

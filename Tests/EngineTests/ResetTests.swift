@@ -202,7 +202,7 @@ final class ResetTests: XCTestCase {
         bench.start()
         bench.complete(bench.take(), .startChild("c"))
         bench.complete(bench.take())
-        let first = bench.run
+        let (first, child) = (bench.run, bench.run("c").execution)
         reset(to: 9)
         bench.now += 1_000
         bench.complete(bench.take("c"), .continued)
@@ -212,11 +212,8 @@ final class ResetTests: XCTestCase {
             workflowExecution: first.execution, workflowTaskFinishEventID: 9)
         bench.apply(.reset(.init(runID: "second", request: request)))
         XCTAssertEqual(bench.events.suffix(2), ["childWorkflowExecutionCompleted", "workflowTaskScheduled"])
-        bench.machine.limits.endedCountMax = 1
-        bench.now += 61_000
-        bench.terminate()
-        let stored = ForgottenRun(base: first)
-        let result = bench.apply(.reset(.init(runID: "third", request: request, forgotten: [stored])))
+        bench.apply(.delete(.init(execution: child)))
+        let result = bench.apply(.reset(.init(runID: "third", request: request)))
         guard case .refused(.precondition) = result else { return XCTFail("\(result)") }
     }
 
@@ -228,6 +225,7 @@ final class ResetTests: XCTestCase {
         bench.complete(bench.take(), .startChild("c"))
         bench.apply(
             .reset(.init(runID: "reset", request: .init(workflowExecution: first, workflowTaskFinishEventID: 4))))
+        bench.pass(0)
         XCTAssertEqual(bench.run("c").state.status, .terminated)
     }
 

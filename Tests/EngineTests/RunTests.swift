@@ -120,47 +120,46 @@ final class RunTests: XCTestCase {
         XCTAssertEqual(bench.events.last, "workflowTaskScheduled")
     }
 
-    func test_endedRunsAreForgottenInTheOrderOfTheirEnds() {
+    func test_belowLevel7EndedRunsAreForgottenInTheOrderOfTheirEnds() {
+        let bench = Bench(level: 6)
         bench.machine.limits.endedCountMax = 2
         for number in 0..<5 {
             bench.start("w\(number)", requestID: "\(number)")
             let execution = Temporal.WorkflowExecution(workflowID: "w\(number)")
             bench.apply(.terminate(.init(request: .init(workflowExecution: execution))))
         }
-        XCTAssertEqual(bench.machine.allRuns().count, 5, "their starts may be repeated yet")
+        XCTAssertEqual(bench.machine.rememberedRuns.count, 5, "their starts may be repeated yet")
         bench.pass(61_000)
         bench.start("other", requestID: "other")
         bench.apply(.terminate(.init(request: .init(workflowExecution: .init(workflowID: "other")))))
-        XCTAssertEqual(bench.machine.allRuns().map(\.request.workflowID), ["w4", "other"])
+        XCTAssertEqual(bench.machine.rememberedRuns.map(\.request.workflowID), ["w4", "other"])
         XCTAssertNil(bench.machine.run(workflowID: "w0"))
     }
 
     /// A machine that is made of what a store has does what the original does.
     func test_aMachineFromAStoreGoesOn() throws {
-        bench.machine.trackChanges()
         bench.start()
         bench.complete(bench.take(), .activity(), .timer("t", 60_000))
         let token = bench.takeActivity()
-        var rows: [LogIndex: StoredExecution] = [:]
+        var rows: [StoredExecution] = []
         func save() {
-            for change in bench.machine.takeChanges().changed {
-                let before = rows[change.index]?.events ?? []
-                XCTAssertEqual(change.firstEventID, Int64(EventLog(before)?.count ?? 0) + 1)
-                rows[change.index] = StoredExecution(
-                    index: change.index, state: change.state, firstEventID: 1, events: before + change.events)
-            }
+            rows += bench.machine.takeChangedRuns()
+            bench.machine.didStore()
         }
         save()
         bench.end(token)
         bench.signal("more")
         save()
+        XCTAssertEqual(rows.map(\.events.firstID), [1, rows[0].events.lastID + 1], "each event is stored once")
         let copy = ExecutionMachine(group: .firstWorkflows)
-        try copy.restore(rows.values.sorted { $0.index < $1.index })
+        copy.restore(bench.machine.storedState)
+        let stored = try Execution(of: rows[1].state, id: bench.run.id, history: rows.flatMap(\.events.bytes))
+        copy.take(fetched: [stored], answers: [])
         let run = try XCTUnwrap(copy.run(workflowID: "w"))
         XCTAssertEqual(run.state, bench.run.state)
         XCTAssertEqual(run.history, bench.run.history)
         XCTAssertEqual(copy.nextDeadlineMilliseconds, bench.machine.nextDeadlineMilliseconds)
-        XCTAssertEqual(copy.byteCount, bench.machine.byteCount)
+        XCTAssertEqual(run.byteCount, bench.run.byteCount)
     }
 
     /// Whatever numbers a client sends, no node may trap: all would, again at each start.

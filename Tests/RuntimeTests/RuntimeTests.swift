@@ -368,15 +368,43 @@ final class RuntimeTests: XCTestCase {
         cluster.expectEqualReplicas()
     }
 
-    func test_aRunWaitsWhileTheStateIsFull() throws {
+    func test_aRunThatHasLeftMemoryIsFetchedWhenItsTimerFires() throws {
+        let ledger = Ledger()
+        var registry = WorkflowRegistry()
+        registry.register("nap") { (context: WorkflowContext, _: Int?) async throws -> Int in
+            try await context.step("before") { ledger.record("before") }
+            try await context.sleep(for: .seconds(60))
+            return 7
+        }
+        let cluster = TestCluster(registry: registry)
+        let (runtime, runs) = (try XCTUnwrap(cluster[1].runtime), EngineRuns(cluster[1].machine))
+        runtime.replace(runs)
+        let run = try cluster.startRun("nap")
+        XCTAssertFalse(runtime.release(run), "it executes")
+        cluster.run(until: .seconds(10))
+        XCTAssertTrue(runtime.release(run))
+        cluster.clock.advance(to: .seconds(70))
+        cluster[1].runtime = nil
+        for fire in cluster[1].machine.dueTimers(at: .max) { cluster.apply(.timerFire(fire)) }
+        (cluster[1].runtime, runs.evicted) = (runtime, [run])
+        runtime.resume()
+        cluster.run()
+        XCTAssertEqual(try cluster.outcome(run), "running ")
+        XCTAssertEqual(runs.fetches.count, 1)
+        runs.fetches.popLast()?()
+        cluster.run()
+        XCTAssertEqual(try cluster.outcome(run), "completed 7")
+        XCTAssertEqual(ledger.all, ["before"])
+    }
+
+    func test_belowLevel7ARunWaitsWhileTheStateIsFull() throws {
         var registry = WorkflowRegistry()
         registry.register("text") { (context: WorkflowContext, _: Int?) async throws -> Int in
-            // More than a run of a full cluster may still take.
             try await context.step("large") { String(repeating: "x", count: 70_000) }.count
         }
         var limits = WorkflowLimits()
         limits.stateByteCountMax = 100_000
-        let cluster = TestCluster(limits: limits, registry: registry)
+        let cluster = TestCluster(limits: limits, registry: registry, level: 6)
         let put = PutRequest(key: "v", value: [UInt8](repeating: 0, count: 60_000))
         XCTAssertEqual(cluster.apply(.variablePut(put)), .variable(revision: 1))
         let run = try cluster.startRun("text")

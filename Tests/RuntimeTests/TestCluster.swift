@@ -1,10 +1,10 @@
 import Foundation
 import RaftoralBase
-import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
 import XCTest
 
+@testable import RaftoralEngine
 @testable import RaftoralRuntime
 
 /// A log without consensus: what is proposed is applied to the replicas of every node, in order of arrival, and the
@@ -48,14 +48,14 @@ final class TestCluster {
 
     init(
         nodeCount: Int = 3, limits: WorkflowLimits = WorkflowLimits(), registry: WorkflowRegistry,
-        threads: TestLoop? = nil
+        threads: TestLoop? = nil, level: UInt32 = Version.protocolLevel
     ) {
         self.threads = threads
         self.limits = limits
         self.registry = registry
         for index in 1...nodeCount {
             let machine = ExecutionMachine(group: 1, limits: limits)
-            machine.begin(level: Version.protocolLevel, requestKey: SipKey(low: 1, high: 2), at: 0)
+            machine.begin(level: level, requestKey: SipKey(low: 1, high: 2), at: 0)
             nodes.append(Node(id: NodeID(UInt64(index)), machine: machine))
         }
         for node in nodes { startRuntime(of: node) }
@@ -197,27 +197,55 @@ final class TestCluster {
     }
 
     func expectEqualReplicas() {
-        XCTAssertTrue(nodes.allSatisfy { $0.machine.hasSameState(as: nodes[0].machine) }, "replicas are equal")
+        let first = nodes[0].machine
+        for machine in nodes.map(\.machine) {
+            XCTAssertTrue(machine.hasSameState(as: first), "replicas are equal")
+            XCTAssertEqual(machine.rememberedRuns.map(\.wholeState), first.rememberedRuns.map(\.wholeState))
+            XCTAssertEqual(machine.rememberedRuns.map(\.history), first.rememberedRuns.map(\.history))
+        }
     }
 }
 
 final class EngineRuns: FunctionRuns {
     private let engine: ExecutionMachine
+    /// Runs that count as being only in the store.
+    var evicted: Set<RunID> = []
+    /// Each ends when the test calls it.
+    var fetches: [() -> Void] = []
 
     init(_ engine: ExecutionMachine) { self.engine = engine }
 
-    func run(_ id: RunID) -> WorkflowRun? { engine.function(id) }
-    func runs(ownedBy node: NodeID, limit: Int) -> [WorkflowRun] { engine.functions(ownedBy: node, limit: limit) }
+    func run(_ id: RunID) -> WorkflowRun? { evicted.contains(id) ? nil : engine.function(id) }
+    func needsFetch(_ id: RunID) -> Bool { evicted.contains(id) }
+
+    func fetch(_ ids: [RunID], completion: @escaping () -> Void) {
+        fetches.append { [unowned self] in
+            evicted.subtract(ids)
+            completion()
+        }
+    }
+
+    func runs(ownedBy node: NodeID, _ incarnation: Incarnation) -> [RunID] {
+        engine.functions(ownedBy: node) { $0 == incarnation }
+    }
+
     var replicatedLimits: WorkflowLimits? { engine.limits }
 }
 
 extension ExecutionMachine {
-    /// As a node reads it from its store.
+    var rememberedRuns: [Execution] { cache.runs.filter { !$0.isForgotten } }
+
+    /// As a node reads it from its store, with all runs in memory.
     func reloaded() throws -> ExecutionMachine {
         let copy = ExecutionMachine(group: group, limits: limits)
-        try copy.restore(takeChanges(isWhole: true).changed, newestForgotten: newestForgotten)
+        copy.restore(storedState, namespaces: namespaces.all.map(\.record))
+        let runs = try rememberedRuns.map { try Execution(of: $0.wholeState, id: $0.id, history: $0.history.bytes) }
+        var totals = StoredTotals()
+        totals.runningCounts[0] = runs.count(where: \.isRunning)
+        totals.owners = runs.compactMap { run in run.activeOwner.map { (run.id.index, $0) } }
+        copy.restore(totals, remembering: runs)
+        copy.cache.isComplete = true
         try copy.restore(storedSettings: try XCTUnwrap(storedSettings), requests: [])
-        copy.restore(try XCTUnwrap(storedState))
         copy.proposals = proposals
         return copy
     }
@@ -227,7 +255,7 @@ extension ExecutionMachine {
         dueRuns(at: milliseconds, limit: 100).map { .init(run: RunID(group: group, index: $0), position: 0) }
     }
 
-    var pendingTimerCount: Int { allRuns().filter(\.isRunning).reduce(0) { $0 + $1.wholeState.timers.count } }
+    var pendingTimerCount: Int { cache.runs.filter(\.isRunning).reduce(0) { $0 + $1.wholeState.timers.count } }
 }
 
 struct TestFailure: Error {

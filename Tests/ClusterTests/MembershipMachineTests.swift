@@ -117,7 +117,7 @@ final class MembershipMachineTests: XCTestCase {
         let entry = AppliedEntry(
             index: 2, timeMilliseconds: 0, origin: .init(node: 1, incarnation: 1, sequence: 1))
         let proposal = MembershipMachine.Proposal()
-        membership.apply([0xFF, 0x07], entry, proposal: proposal)
+        XCTAssertTrue(membership.apply([0xFF, 0x07], entry, proposal: proposal))
         XCTAssertNil(proposal.result)
         XCTAssertEqual(membership.state, before)
     }

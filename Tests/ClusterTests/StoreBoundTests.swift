@@ -8,8 +8,32 @@ import XCTest
 
 /// How far a group may go ahead of its state store.
 final class StoreBoundTests: XCTestCase {
-    private func makeGroup(_ limits: Limits) throws -> RaftGroup {
-        let machine = MembershipMachine()
+    /// Takes only the entries whose state it has in memory.
+    private final class WaitingMachine: StateMachine {
+        var lastReady: LogIndex = 0
+        private(set) var applied: [LogIndex] = []
+        private(set) var announced: [LogIndex] = []
+
+        func apply(_: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal _: AnyObject?) -> Bool {
+            if entry.index <= lastReady { applied.append(entry.index) }
+            return entry.index <= lastReady
+        }
+
+        func lookAhead(_: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal _: AnyObject?) {
+            announced.append(entry.index)
+        }
+
+        let newestMilliseconds: Int64 = 0
+        let recognisedProposalCount: UInt64 = 1_000
+        let wantsStoring = false
+        let preparation: @Sendable (StoredState) throws -> PreparedState = { _ in PreparedState(0) }
+        func fill(_: inout StateBatch) {}
+        func take(_: PreparedState) {}
+        func restore(snapshotFile _: [UInt8]) {}
+        func begin(level _: UInt32, milliseconds _: Int64, random _: inout SeededRandom) {}
+    }
+
+    private func makeGroup(_ limits: Limits, machine: any StateMachine = MembershipMachine()) throws -> RaftGroup {
         let metadata = SnapshotMetadata(index: 1, term: 1, confState: ConfState(voters: [1]))
         let group = try RaftGroup(
             id: 1, node: 1, incarnation: 1,
@@ -51,6 +75,26 @@ final class StoreBoundTests: XCTestCase {
         XCTAssertTrue(group.isAheadOfStore)
         XCTAssertEqual(group.takeBatch().head.metadata.index, group.appliedIndex)
         XCTAssertFalse(group.wantsStoring || group.isAheadOfStore)
+    }
+
+    func test_entriesWaitForTheirStateAndAreAppliedOnceAndInOrder() throws {
+        var limits = Limits()
+        limits.node.unstoredEntryCountMax = 4
+        let machine = WaitingMachine()
+        let group = try makeGroup(limits, machine: machine)
+        for sequence in UInt64(1)...5 {
+            XCTAssertEqual(group.isBehindLog, sequence > 4)
+            try propose(sequence, to: group)
+        }
+        XCTAssertEqual(group.appliedIndex, 2)
+        for last: LogIndex in [2, 4, 7] {
+            machine.lastReady = last
+            group.takeTurn(now: 0) { _ in }
+            XCTAssertEqual(group.appliedIndex, last)
+        }
+        XCTAssertEqual(machine.applied, [3, 4, 5, 6, 7])
+        XCTAssertEqual(machine.announced, [4, 5, 6, 7])
+        XCTAssertFalse(group.isBehindLog)
     }
 
     func test_theirBytesAreCountedToo() throws {

@@ -59,7 +59,16 @@ enum StateFixture {
         return try store.contents()
     }
 
+    /// Commits the batch, and copies it from the journal into the database.
     static func write(_ batch: StateBatch, to store: StateStore, _ work: ManualWork) throws {
+        try commit(batch, to: store, work)
+        var result: Result<Void, StorageError>?
+        store.checkpoint { result = $0 }
+        work.runUntilIdle()
+        try XCTUnwrap(result).get()
+    }
+
+    static func commit(_ batch: StateBatch, to store: StateStore, _ work: ManualWork) throws {
         var result: Result<Void, StorageError>?
         store.apply(batch) { result = $0 }
         work.runUntilIdle()

@@ -222,7 +222,8 @@ final class StateImageTests: XCTestCase {
         try refused(Array(image.bytes.dropLast(4096)), metadata)
         try refused([UInt8](repeating: 7, count: 9_000), metadata)
         var flipped = image.bytes
-        flipped[4096 + 17] ^= 1
+        // The third page has the head. Other pages are checked when they are needed.
+        flipped[2 * 4096 + 17] ^= 1
         try refused(flipped, metadata)
         let receiver = ImageReceiver(1, metadata, byteCount: 0, directory: "/data/state", disk: FaultDisk())
         XCTAssertThrowsError(

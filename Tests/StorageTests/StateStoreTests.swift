@@ -48,7 +48,7 @@ final class StateStoreTests: XCTestCase {
         XCTAssertEqual(try store.contents()?.items.map(\.body), items.map(\.1))
     }
 
-    func test_aBatchWaitsForOneReadAtMost() throws {
+    func test_aBatchDoesNotWaitForQueuedReads() throws {
         let work = ManualWork()
         let store = try StateFixture.open(FaultDisk(), work)
         var order: [String] = []
@@ -126,6 +126,18 @@ final class StateStoreTests: XCTestCase {
                 disk.removeFaults()
                 try assertOneOf(states, from: acknowledged, disk, "operation \(operation), seed \(seed)")
             }
+        }
+    }
+
+    func test_batchesThatAreOnlyInTheJournalSurviveACrash() throws {
+        let states = try expectedStates()
+        for count in 1...StateFixture.batches.count {
+            let (disk, work) = (FaultDisk(seed: UInt64(count)), ManualWork())
+            let store = try StateFixture.open(disk, work)
+            try store.begin(with: StateFixture.batches[0])
+            for batch in StateFixture.batches[1..<count] { try StateFixture.commit(batch, to: store, work) }
+            disk.crash()
+            XCTAssertEqual(try StateFixture.loaded(disk), states[count])
         }
     }
 

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralReactor
 import RaftoralTransport
 import XCTest
 
@@ -7,22 +6,21 @@ import XCTest
 
 final class RunsTests: XCTestCase {
     func test_readsOfTheStoreAreBoundedAlsoWhenTheirCallersHaveLeft() throws {
-        let loop = try EventLoop()
-        defer { loop.close() }
-        var limits = Limits()
-        limits.node.pendingReadCountMax = 2
-        let group = TestGroup(loop, limits: limits)
-        group.machine.engine.hasOlderRunsInStore = true
-        let runs = Runs(group, group.machine)
+        let group = try makeGroup {
+            $0.node.pendingReadCountMax = 2
+            $0.workflow.cachedRunCountMax = 0
+        }
+        group.start("w")
+        group.save()
+        let runs = group.runs
         func refusals() -> [GRPCCode] {
             let call = TestCall()
-            runs.find(.index(7), for: call) { _ in XCTFail("there is no such run") }
+            runs.find(.index(7), in: "", for: call) { _ in XCTFail("there is no such run") }
             call.cancel()
             return call.answers.map { if case .failure(let status) = $0 { status.code } else { .ok } }
         }
         XCTAssertEqual([refusals(), refusals(), refusals()], [[], [], [.resourceExhausted]])
-        XCTAssertEqual(group.storeReads.count, 2)
-        group.storeReads.removeFirst()()
+        group.commit()
         XCTAssertEqual(refusals(), [])
     }
 }

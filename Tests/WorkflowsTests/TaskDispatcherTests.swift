@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralReactor
 import RaftoralTemporalMessages
 import XCTest
 
@@ -8,21 +7,17 @@ import XCTest
 /// Each task reaches one worker, and none stays with a worker that has gone.
 final class TaskDispatcherTests: XCTestCase {
     private final class Bench {
-        let loop: EventLoop
         let group: TestGroup
         let dispatcher: TaskDispatcher
+        let deadlines: RunDeadlines
 
-        init(pollCountMax: Int = 100) throws {
-            var limits = Limits()
-            limits.node.pollCountMax = pollCountMax
-            loop = try EventLoop()
-            group = TestGroup(loop, limits: limits)
+        init(_ group: TestGroup) {
+            self.group = group
             dispatcher = TaskDispatcher(group, group.machine)
-            group.onApply = { [unowned self] in dispatcher.handle(group.machine.effects.take()) }
+            deadlines = RunDeadlines(group, group.machine, group.runs, dispatcher)
+            group.onTurn = { [dispatcher, machine = group.machine] in dispatcher.handle(machine.effects.take()) }
             dispatcher.followLeader()
         }
-
-        deinit { loop.close() }
 
         func start(_ workflowID: String, queue: String = "q") {
             let request = Temporal.StartWorkflowExecutionRequest(
@@ -33,7 +28,7 @@ final class TaskDispatcherTests: XCTestCase {
 
         func poll(_ queue: String = "q", id: String = "") -> TestCall {
             let call = TestCall(id: id)
-            let key = TaskQueueKey(name: queue, kind: .workflow)
+            let key = TaskQueueKey(0, name: queue, kind: .workflow)
             dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "key", isSticky: false))
             return call
         }
@@ -56,7 +51,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_aWaitingWorkerGetsItsTaskByTheEntryThatSchedulesIt() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         let (first, second, elsewhere) = (bench.poll(), bench.poll(), bench.poll("other"))
         bench.start("w")
         XCTAssertEqual(try answers(first, second), [], "not before the entry is applied")
@@ -65,7 +60,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_tasksLeaveInTheOrderOfTheirArrival() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         for id in ["d", "a", "c", "b"] { bench.start(id) }
         bench.group.commit()
         let calls = (0..<5).map { _ in bench.poll() }
@@ -74,7 +69,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_theTaskOfAWorkerThatHasGoneReachesTheNext() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         let gone = bench.poll()
         bench.start("w")
         gone.cancel()
@@ -86,7 +81,7 @@ final class TaskDispatcherTests: XCTestCase {
 
     func test_aHandOutWithAnUnknownOutcomeLosesNoTask() throws {
         for isApplied in [false, true] {
-            let bench = try Bench()
+            let bench = Bench(try makeGroup())
             bench.start("w")
             bench.group.commit()
             let first = bench.poll()
@@ -100,7 +95,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_aNewLeaderFindsTheTasksInTheState() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         let waiting = bench.poll("other")
         bench.start("w")
         bench.group.commit()
@@ -113,7 +108,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_aForwardedPollThatLostItsAnswerGetsTheSameTaskAgain() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         for id in ["a", "b"] { bench.start(id) }
         bench.group.commit()
         let lost = bench.poll(id: "poll")
@@ -126,7 +121,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_aTaskOfAnEndedRunIsWithdrawn() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         bench.start("w")
         bench.group.commit()
         XCTAssertTrue(bench.dispatcher.isQueued(.workflow(1)))
@@ -136,7 +131,7 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_pollsAreBoundedInNumberAndInTime() throws {
-        let bench = try Bench(pollCountMax: 2)
+        let bench = Bench(try makeGroup { $0.node.pollCountMax = 2 })
         let (first, second, third) = (bench.poll(), bench.poll(), bench.poll())
         XCTAssertEqual(try answers(first, second, third), ["resourceExhausted"])
         second.cancel()
@@ -146,9 +141,99 @@ final class TaskDispatcherTests: XCTestCase {
     }
 
     func test_aWorkerThatShutsDownGetsItsPollsBack() throws {
-        let bench = try Bench()
+        let bench = Bench(try makeGroup())
         let call = bench.poll()
-        bench.dispatcher.endPolls(of: "key", identity: "worker", in: [TaskQueueKey(name: "q", kind: .workflow)])
+        bench.dispatcher.endPolls(of: "key", identity: "worker", in: [TaskQueueKey(0, name: "q", kind: .workflow)])
         XCTAssertEqual(try answers(call), ["empty"])
+    }
+
+    // MARK: - Beyond memory
+
+    private func makeSmallGroup(seed: UInt64 = 1) throws -> TestGroup {
+        try makeGroup(seed: seed) {
+            $0.node.queuedTaskCountPerQueueMax = 4
+            $0.node.timerBatchCountMax = 3
+            $0.workflow.cachedRunCountMax = Int(seed % 3)
+        }
+    }
+
+    func test_aLongBacklogLeavesOnceAndInOrderAcrossLeadersAndRestarts() throws {
+        for seed in UInt64(1)...24 {
+            var random = SeededRandom(seed: seed)
+            let (group, offers) = (try makeSmallGroup(seed: seed), seed % 4 == 0)
+            var (bench, calls, startedCount) = (Bench(group), [TestCall](), 0)
+            for step in 0..<300 {
+                switch random.next() % 20 {
+                case 0..<6 where step < 200:
+                    // With an offer to a waiting worker, a start overtakes those that are not applied yet.
+                    let id = "w\(startedCount)"
+                    if offers {
+                        bench.start(id)
+                    } else {
+                        group.propose(TestGroup.start(id, runID: id) { _ in }) { _ in }
+                    }
+                    startedCount += 1
+                case 6..<9: calls.append(bench.poll())
+                case 9: group.beginBatch()
+                case 10: group.clock.pass(.milliseconds(1))
+                case 11 where step % 3 == 0:
+                    group.commit()
+                    bench.lead(false)
+                    if step % 2 == 0 {
+                        group.onTurn = {}
+                        try group.restart()
+                        group.commit()
+                        _ = group.machine.effects.take()
+                        bench = Bench(group)
+                    }
+                    bench.lead(true)
+                default: if !group.work.step() || step % 2 == 0 { group.turn() }
+                }
+                // A read brings half of the limit, and begins while a quarter is left.
+                XCTAssertLessThanOrEqual(bench.dispatcher.entries.count, 4 + 2)
+            }
+            calls += (0...startedCount).map { _ in bench.poll() }
+            group.commit()
+            let given = try calls.flatMap { try answers($0) }.filter { $0 != "unavailable" }
+            let started = (0..<startedCount).map { "w\($0)" }
+            XCTAssertEqual(offers ? given.sorted() : given, offers ? started.sorted() : started, "seed \(seed)")
+        }
+    }
+
+    func test_aForwardedPollGetsItsTaskAgainAfterARestart() throws {
+        let group = try makeSmallGroup(seed: 3)
+        let bench = Bench(group)
+        for id in ["a", "b"] { bench.start(id) }
+        let lost = bench.poll(id: "poll")
+        group.save()
+        try group.restart()
+        let next = Bench(group)
+        let again = next.poll(id: "poll")
+        group.commit()
+        XCTAssertEqual(try answers(lost, again), ["a", "a"])
+    }
+
+    func test_timersOfEvictedRunsFireOnTime() throws {
+        for restarts in [false, true] {
+            let group = try makeSmallGroup(seed: 3)
+            for number in 0..<20 {
+                group.start("w\(number)") { $0.workflowRunTimeout = .init(milliseconds: Int64(4 - number % 4) * 1_000) }
+            }
+            group.save()
+            XCTAssertEqual(group.engine.cache.count, 0)
+            if restarts { try group.restart() }
+            let bench = Bench(group)
+            group.clock.pass(.milliseconds(500))
+            for left in [20, 15, 10, 5, 0] {
+                // Each tick of a node does this.
+                for _ in 0..<3 {
+                    bench.deadlines.advanceDueRuns()
+                    group.save()
+                }
+                XCTAssertEqual(group.engine.runningCount, left)
+                group.clock.pass(.seconds(1))
+            }
+            XCTAssertNil(group.engine.nextDeadlineMilliseconds)
+        }
     }
 }

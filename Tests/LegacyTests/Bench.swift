@@ -5,6 +5,7 @@ import RaftoralModel
 import RaftoralRaft
 import RaftoralStorage
 import RaftoralStorageTesting
+import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralCluster
@@ -31,6 +32,8 @@ final class Bench {
     static let features: [any Feature.Type] = [Visibility.self, LegacyState.self]
 
     init(_ format: Format = .former, limits: WorkflowLimits = WorkflowLimits()) {
+        var limits = limits
+        limits.cachedHistoryByteCountMax = 1 << 40
         self.limits = limits
         machine = EngineMachine(group: 1, features: Self.features, limits: limits)
         var random = SeededRandom(seed: 1)
@@ -50,6 +53,7 @@ final class Bench {
     @discardableResult
     func apply(_ command: Command, origin: ProposalID? = nil) -> CommandResult {
         index = index + 1
+        fetch { engine.collectNeeds(of: command, at: time, &$0) }
         let result = engine.apply(command, ApplyContext(group: 1, index: index, timeMilliseconds: time, origin: origin))
         effects = engine.takeFunctionEffects()
         return result.result
@@ -60,10 +64,12 @@ final class Bench {
         XCTAssertEqual(apply(.settings(Command.Settings(encoded: settings.encoded()))), .recorded)
     }
 
-    func convert(count: UInt32) {
+    func convert(count: UInt32) { perform(.adoptFunctions(.init(count: count))) }
+
+    func perform(_ command: ExecutionCommand) {
         index = index + 1
         let context = ApplyContext(group: 1, index: index, timeMilliseconds: time)
-        XCTAssertEqual(engine.apply(.adoptFunctions(.init(count: count)), context).result, .done)
+        XCTAssertEqual(engine.apply(command, context).result, .done)
         effects = engine.takeFunctionEffects()
     }
 
@@ -154,6 +160,25 @@ final class Bench {
         store.apply(batch) { result = $0 }
         work.runUntilIdle()
         try XCTUnwrap(result).get()
+        machine.didStore()
+    }
+
+    private func fetch(_ collect: (inout Needs) -> Void) {
+        var fetch = Fetch(group: 1, limits: limits)
+        collect(&fetch.needs)
+        guard fetch.needs.count > 0 else { return }
+        guard let result = try? store.inspect(fetch.perform), result.failures.isEmpty else {
+            return XCTFail("the store cannot be read")
+        }
+        result.give(to: engine)
+        self.fetch(collect)
+    }
+
+    /// From level 7 on a machine loads no run by itself.
+    func fetchAll() throws {
+        guard engine.rules.readsStore, let database = try store.load()?.database else { return }
+        let all = try RunReader(database, group: 1).indexes(where: "1")
+        fetch { $0.names = all.filter { engine.cache[$0] == nil }.map(RunName.index) }
     }
 
     /// Saves the changes, and goes on with the machine that the store gives, which must be the same.
@@ -161,18 +186,25 @@ final class Bench {
         try save()
         let loaded = EngineMachine(group: 1, features: Self.features, limits: limits)
         loaded.take(try loaded.preparation(try XCTUnwrap(try store.load())))
-        XCTAssertEqual(loaded.text, machine.text, file: file, line: line)
-        XCTAssertTrue(loaded.engine.hasSameState(as: engine), file: file, line: line)
+        try fetchAll()
+        let before = machine
         machine = loaded
+        try fetchAll()
+        XCTAssertEqual(loaded.text, before.text, file: file, line: line)
+        XCTAssertTrue(engine.hasSameState(as: before.engine), file: file, line: line)
+        XCTAssertEqual(loaded.remembered.map(\.wholeState), before.remembered.map(\.wholeState), file: file, line: line)
+        XCTAssertEqual(loaded.remembered.map(\.history), before.remembered.map(\.history), file: file, line: line)
     }
 }
 
 extension EngineMachine {
     var former: LegacyState? { engine[LegacyState.self] }
 
+    var remembered: [Execution] { engine.cache.runs.filter { !$0.isForgotten } }
+
     /// Of both formats, oldest first.
     var allRuns: [WorkflowRun] {
-        ((former?.runs.all.values.map { $0 } ?? []) + engine.allRuns().compactMap(\.wholeFunction)).sorted {
+        ((former?.runs.all.values.map { $0 } ?? []) + remembered.compactMap(\.wholeFunction)).sorted {
             $0.id < $1.id
         }
     }

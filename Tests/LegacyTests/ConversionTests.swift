@@ -84,7 +84,7 @@ final class ConversionTests: XCTestCase {
             try former.restart()
         }
         XCTAssertEqual(former.machine.allRuns.map(\.text), expected)
-        XCTAssertEqual(former.engine.functions(ownedBy: 3).map(\.id), [run])
+        XCTAssertEqual(former.engine.functions(ownedBy: 3), [run])
         XCTAssertEqual(former.engine.nextDeadlineMilliseconds, try former.get(run).record(at: 4)?.fireAtMilliseconds)
         XCTAssertEqual(former.start("x", requestID: "e"), .started(ended, workflowID: "ended"))
         XCTAssertEqual(former.end(run, epoch: 2), .ended)
@@ -100,50 +100,27 @@ final class ConversionTests: XCTestCase {
         return run.text
     }
 
-    /// More of them than one batch converts, with restarts in between.
-    func test_runsThatOnlyTheStoreHasAreConvertedThere() throws {
+    func test_runsThatLeaveMemoryAreStoredInThePresentFormat() throws {
         var limits = WorkflowLimits()
         limits.endedCountMax = 2
         let bench = Bench(limits: limits)
         var expected: [String] = []
-        for number in 0..<1_100 {
+        for number in 0..<50 {
             let run = try bench.run("w\(number)")
             XCTAssertEqual(bench.checkpoint(run, 0, "\(number)"), .recorded)
+            if number % 7 == 0 { try bench.restart() }
             XCTAssertEqual(bench.end(run), .ended)
             expected.append(try bench.get(run).text)
-            if number % 300 == 0 { try bench.restart() }
         }
         try bench.save()
-        XCTAssertEqual(try bench.store.load()?.schemaVersion, 1, "release 0.1.0 can read it")
+        let database = try XCTUnwrap(try bench.store.load()).database
+        XCTAssertEqual(try database.number("SELECT count(*) FROM runs"), 2)
         bench.settle(limits)
         bench.convert(count: 10)
-        var batchCount = 0
-        while bench.machine.wantsStoring, batchCount < 10 {
-            try bench.restart()
-            batchCount += 1
-        }
-        XCTAssertEqual(batchCount, 3)
-        let database = try XCTUnwrap(try bench.store.load()).database
-        let stored = try EngineTables.runs(where: "1 ORDER BY run", in: database).map {
-            try Execution($0.decoded(withEventsIn: database), group: 1).wholeFunction?.text
-        }
-        XCTAssertEqual(stored, expected)
+        bench.perform(.raiseLevel(.init(level: 7)))
+        try bench.restart()
+        XCTAssertEqual(bench.machine.allRuns.map(\.text), expected)
         XCTAssertEqual(try database.number("SELECT (SELECT count(*) FROM runs) + (SELECT count(*) FROM records)"), 0)
-    }
-
-    func test_rowsThatAreNoRunsKeepNoOtherFromBeingConverted() throws {
-        var limits = WorkflowLimits()
-        limits.endedCountMax = 2
-        let bench = Bench(limits: limits)
-        for number in 0..<1_002 { XCTAssertEqual(bench.end(try bench.run("w\(number)")), .ended) }
-        try bench.save()
-        let database = try XCTUnwrap(try bench.store.load()).database
-        try database.run("UPDATE runs SET status_code = 99 WHERE run < 20")
-        bench.settle(limits)
-        bench.convert(count: 10)
-        for _ in 0..<10 where bench.machine.wantsStoring { try bench.save() }
-        XCTAssertFalse(bench.machine.wantsStoring)
-        XCTAssertEqual(try database.number("SELECT count(*) FROM runs"), 10)
     }
 
     func test_anEntryConvertsABoundedNumberOfRunsAndBytes() throws {
@@ -161,12 +138,12 @@ final class ConversionTests: XCTestCase {
             try bench.run("w\($0)", owner: $0 < 4 ? 1 : 2, incarnation: $0 % 2 == 0 ? 1 : 2)
         }
         XCTAssertEqual(bench.engine.functionOwners, [1, 2])
-        XCTAssertEqual(bench.engine.functions(ownedBy: 1).map(\.id), [runs[0], runs[2], runs[1], runs[3]])
+        XCTAssertEqual(bench.engine.functions(ownedBy: 1), [runs[0], runs[2], runs[1], runs[3]])
         XCTAssertEqual(bench.engine.functions(ownedBy: 1, limit: 3).count, 3)
-        XCTAssertEqual(bench.engine.functions(ownedBy: 1, except: 2).map(\.id), [runs[0], runs[2]])
+        XCTAssertEqual(bench.engine.functions(ownedBy: 1, where: { $0 != 2 }), [runs[0], runs[2]])
         XCTAssertEqual(bench.engine.functions(ownedBy: 9).count, 0)
         XCTAssertEqual(bench.change(runs[0], from: 1, to: 1, incarnation: 2), .ownerChanged(2))
-        XCTAssertEqual(bench.engine.functions(ownedBy: 1, except: 2).map(\.id), [runs[2]])
+        XCTAssertEqual(bench.engine.functions(ownedBy: 1, where: { $0 != 2 }), [runs[2]])
         for run in [runs[4], runs[5]] { XCTAssertEqual(bench.end(run), .ended) }
         XCTAssertEqual(bench.engine.functionOwners, [1])
     }

@@ -75,7 +75,7 @@ final class FormerCommandTests: CommandTests {
         XCTAssertNil(bench.machine.find(runs[2]))
         XCTAssertNil(bench.machine.newestRun("w2"))
         XCTAssertNotNil(bench.machine.newestRun("w0"))
-        XCTAssertEqual(bench.machine.counts.runs, 3)
+        XCTAssertEqual(bench.machine.allRuns.count, 3)
         XCTAssertEqual(bench.end(runs[2]), .refused(.unknownRun(runs[2])))
         try bench.restart()
     }
@@ -103,7 +103,7 @@ final class FormerCommandTests: CommandTests {
             XCTAssertEqual(bench.end(run), .ended)
             XCTAssertLessThanOrEqual(bench.machine.byteCount, 2000)
         }
-        XCTAssertGreaterThan(bench.machine.counts.runs, 3)
+        XCTAssertGreaterThan(bench.machine.allRuns.count, 3)
         try bench.restart()
     }
 }

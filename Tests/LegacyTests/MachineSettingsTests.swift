@@ -168,7 +168,7 @@ final class MachineSettingsTests: XCTestCase {
         bench.settle(limits)
         for number in 0..<5 { XCTAssertEqual(bench.end(try bench.run("b\(number)")), .ended) }
         XCTAssertNil(bench.machine.find(ahead))
-        XCTAssertEqual(bench.machine.counts.runs, 1)
+        XCTAssertEqual(bench.machine.allRuns.count, 1)
     }
 
     func test_timeDoesNotGoBack() throws {

@@ -22,6 +22,7 @@ final class MachineStreamTests: XCTestCase {
                 for bench in [original, copy] {
                     if step == 60 * seed { bench.settle(limits) }
                     if step > 700, step % 20 == 0, bench.engine.formerRuns != nil { bench.convert(count: 3) }
+                    if step == 1050 { bench.perform(.raiseLevel(.init(level: 7))) }
                 }
                 let (command, origin) = (stream.command(original), stream.origin())
                 let result = original.apply(command, origin: origin)
@@ -31,6 +32,7 @@ final class MachineStreamTests: XCTestCase {
                 if stream.draw(25) == 0 { try copy.restart() }
             }
             XCTAssertNil(original.engine.formerRuns)
+            try copy.fetchAll()
             XCTAssertEqual(copy.machine.text, original.machine.text)
             XCTAssertTrue(copy.engine.hasSameState(as: original.engine))
         }

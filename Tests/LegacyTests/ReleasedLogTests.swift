@@ -46,7 +46,7 @@ final class ReleasedLogTests: XCTestCase {
                 index: LogIndex(entry.index), timeMilliseconds: envelope.timeMilliseconds,
                 origin: envelope.origin)
             let proposal = ProposedCommand(nil)
-            machine.apply(envelope.payload, applied, proposal: proposal)
+            XCTAssertTrue(machine.apply(envelope.payload, applied, proposal: proposal))
             let answer = fields(of: proposal)
             return (entry.answer ?? [:]).filter { answer[$0.key] != $0.value }.map { name, value in
                 "entry \(entry.index), \(entry.call ?? ""): \(name) was '\(value)', and is '\(answer[name] ?? "absent")'"

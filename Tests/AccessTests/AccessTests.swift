@@ -86,6 +86,26 @@ final class AccessTests: XCTestCase {
         }
     }
 
+    func test_aRoleForOneNamespaceHoldsOnlyThere() throws {
+        let text = "cert ada operator:shop reader:bank\ncert bob operator\ncert eve operator:shop@VariableService"
+        let access = AccessControl(AccessControl.Rules(policy: try AccessPolicy(parsing: text)))
+        let start = "/raftoral.WorkflowService/StartWorkflow"
+        func allowed(_ name: String, _ role: Method.Role) -> [Bool] {
+            let scopes: [AccessControl.Scope] = [
+                .namespace("shop"), .namespace("bank"), .namespace("Shop"), .any, .cluster,
+            ]
+            return scopes.map { access.refusal(of: caller(start, names: [name]), needing: role, in: $0) == nil }
+        }
+        XCTAssertEqual(allowed("ada", .operator_), [true, false, false, true, false])
+        XCTAssertEqual(allowed("ada", .reader), [true, true, false, true, false])
+        XCTAssertEqual(allowed("ada", .admin), [false, false, false, false, false])
+        XCTAssertEqual(allowed("bob", .operator_), [true, true, true, true, true])
+        XCTAssertEqual(allowed("eve", .operator_), [false, false, false, false, false])
+        XCTAssertEqual(
+            access.refusal(of: caller(start, names: ["ada"]), needing: .operator_, in: .namespace("bank"))?.message,
+            "ada may not call \(start): it needs the role operator for the namespace 'bank'")
+    }
+
     /// A service of another contract with the same last name has roles of its own.
     func testServicesGoByTheirFullNames() throws {
         let policy = try AccessPolicy(
@@ -148,6 +168,9 @@ final class AccessTests: XCTestCase {
             ("cert", 1, "cert is followed by a name of the certificate"),
             ("cert ada", 1, "no role is given"),
             ("# x\n\nanyone king", 3, "'king' is none of reader, operator, worker, admin"),
+            ("anyone reader:", 1, "no namespace follows the : of 'reader:'"),
+            ("anyone reader:@A", 1, "no namespace follows the : of 'reader:@A'"),
+            ("anyone king:shop", 1, "'king' is none of reader, operator, worker, admin"),
             ("anyone reader@", 1, "no service follows the @ of 'reader@'"),
         ] {
             XCTAssertThrowsError(try AccessPolicy(parsing: text), text) { error in

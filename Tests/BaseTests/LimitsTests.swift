@@ -25,4 +25,27 @@ final class LimitsTests: XCTestCase {
         limits.workflow.rememberedRequestCountMax = .max
         XCTAssertThrowsError(try limits.validate())
     }
+
+    func test_limitsFitEveryAmountOfMemory() throws {
+        var last = 0
+        for byteCount in [Limits.memoryByteCountMin, 300 << 20, 512 << 20, 1 << 30, 4 << 30, 1 << 40] {
+            var limits = Limits()
+            limits.fit(memoryByteCount: byteCount)
+            try limits.validate()
+            let caches = limits.workflow.cacheByteCountMax + limits.state.cacheByteCount
+            XCTAssertGreaterThan(caches, last)
+            XCTAssertLessThan(caches + Int(limits.node.keptByteCount + limits.node.unstoredByteCountMax), byteCount)
+            last = caches
+        }
+    }
+
+    func test_theDefaultsAreFittedAlreadyAndTooLittleMemoryCountsAsTheLeast() {
+        func fitted(_ byteCount: Int) -> String {
+            var limits = Limits()
+            limits.fit(memoryByteCount: byteCount)
+            return "\(limits)"
+        }
+        XCTAssertEqual(fitted(Limits.memoryByteCountDefault), "\(Limits())")
+        XCTAssertEqual(fitted(0), fitted(Limits.memoryByteCountMin))
+    }
 }

@@ -30,7 +30,7 @@ final class RouterTests: XCTestCase {
             environment = loop.environment(disk: FileDisk(), randomSeed: 1)
             limits.node.proposalTimeoutMilliseconds = 50
             server = GRPCServer(clock: environment.clock, turns: environment.turns, limits: limits.wire)
-            router.namespaces = ["default"]
+            router.hasNamespace = { ["default", "shop"].contains($0) }
             router.serve { [unowned self] (call, request: Temporal.DescribeTaskQueueRequest) in
                 served.append(call.callID)
                 call.fail(.notFound, "no queue")
@@ -113,5 +113,26 @@ final class RouterTests: XCTestCase {
         XCTAssertEqual(try member.ask(PutRequest.methodPath).code, .unauthenticated)
         XCTAssertEqual(try member.ask("/other.Service/Method").message, "not here")
         XCTAssertEqual(try member.ask("/other.Service/Unknown").code, .unimplemented)
+    }
+
+    func test_aRoleForOneNamespaceHoldsOnlyThere() throws {
+        let member = try Member(try makeLoop(), policy: "anyone admin:shop")
+        member.isLeader = true
+        XCTAssertEqual(try member.describeQueue(namespace: "shop").message, "no queue")
+        for namespace in ["default", "", "unknown"] {
+            XCTAssertEqual(try member.describeQueue(namespace: namespace).code, .unauthenticated, namespace)
+        }
+        XCTAssertEqual(try member.ask(PutRequest.methodPath).code, .unauthenticated, "variables belong to the cluster")
+        XCTAssertEqual(member.served.count, 1)
+    }
+
+    func test_aNodeCatchesUpBeforeItDeniesANamespace() throws {
+        let member = try Member(try makeLoop())
+        member.isLeader = true
+        member.router.catchUp = { [unowned member] _, body in
+            member.router.hasNamespace = { $0 == "new" }
+            body()
+        }
+        XCTAssertEqual(try member.describeQueue(namespace: "new").message, "no queue")
     }
 }

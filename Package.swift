@@ -48,7 +48,7 @@ let tests: KeyValuePairs = [
     "Reactor": "",
     "Messages": "TestMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages", "Cluster": "", "Engine": "",
     "Runtime": "Engine",
-    "Workflows": "Reactor", "Features": "", "Legacy": "Features StorageTesting", "Raftoral": "", "Testing": "",
+    "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "", "Testing": "",
     "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
 ]
 
@@ -224,7 +224,7 @@ if Context.environment["RAFTORAL_REFERENCE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy")
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
 }

@@ -14,6 +14,12 @@ import XCTest
 /// The same while a member runs release 0.2.0: entries find only the last two ended runs here.
 final class ForgottenRunAtLevel6Tests: ForgottenRunTests {
     override var protocolLevel: UInt32 { 6 }
+
+    /// SwiftPM finds the inherited tests only of a class that has one of its own.
+    func test_entriesDoNotReadTheStore() {
+        letTimePass(.seconds(5))
+        XCTAssertEqual(machines[0].node?.workflows.engine.rules.readsStore, false)
+    }
 }
 
 /// Ended workflows that have left memory.
@@ -100,8 +106,9 @@ class ForgottenRunTests: ClusterOfThree {
         letTimePass(.seconds(61))
         try start("last")
         try terminate("last")
-        let workflows = try XCTUnwrap(machines[0].node?.workflows)
-        waitUntil("the first has left memory") { workflows.engine.run(workflowID: "w0") == nil }
+        machines[0].storeAllRuns()
+        let cache = try XCTUnwrap(machines[0].node?.workflows.engine.cache)
+        waitUntil("the first has left memory") { cache.peek(.runID(UTF8Key(first.runID))) == nil }
 
         let described: Temporal.DescribeWorkflowExecutionResponse = try ask(
             Path.describeWorkflowExecution,

@@ -112,8 +112,14 @@ final class TestMachine {
     /// Runs workflows to their ends, of which some leave memory.
     func completeAndEvict(_ ids: [String]) throws {
         for id in ids { try completePingPong(id) }
-        pass { node?.workflows.engine.cache.evictedCount ?? 0 > 0 }
+        storeAllRuns()
+        pass { node?.workflows.engine.cache.count ?? .max < ids.count }
         XCTAssertLessThan(node?.workflows.engine.cache.count ?? .max, ids.count)
+    }
+
+    /// A run leaves memory only when the store has it, and the store is written after a number of entries.
+    func storeAllRuns() {
+        for _ in 0..<2 * Self.limits.node.storeEntryCount { XCTAssertTrue(put("filler", "")) }
     }
 
     /// Makes a new cluster out of what the stopped machine has.

@@ -184,7 +184,7 @@ package final class Workflows: GroupService {
         exposition.gauge(
             "raftoral_workflow_queued", "Runs of this node that wait for their turn.", runtime.queuedRunCount, labels)
         exposition.gauge(
-            "raftoral_workflow_parked", "Runs of this node that only wait for timers.", runtime.parkedRunCount, labels)
+            "raftoral_workflow_parked", "Runs of this node that only wait.", runtime.parkedRunCount, labels)
         for job in jobs { job.collect(into: &exposition) }
     }
 

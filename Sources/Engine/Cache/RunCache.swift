@@ -90,10 +90,14 @@ package final class RunCache {
         if !absent.isEmpty { absent.remove(.index(run.id.index)) }
         if isNewest {
             name(run, run.newestName)
-            if let request = run.requestName { name(run, request) }
+            nameByRequest(run)
         }
         measure(run)
         enqueue(run)
+    }
+
+    func nameByRequest(_ run: Execution) {
+        if let request = run.requestName { name(run, request) }
     }
 
     private func name(_ run: Execution, _ name: RunName) {

@@ -61,6 +61,8 @@ extension ExecutionMachine {
         (run.space, run.isForgotten, run.isCountedAsClosed) = (namespaces.standard, true, true)
         run.function?.dropRecords()
         cache.insert(run, isNewest: !isHidden)
+        // The store will find it by its request, so the cache must.
+        cache.nameByRequest(run)
         cache.didChange(run)
         countAsEnded(run)
     }

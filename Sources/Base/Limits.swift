@@ -19,24 +19,6 @@ public struct Limits: Sendable {
     /// The least memory that limits can be fitted to.
     public static let memoryByteCountMin = 256 << 20
 
-    /// Sizes the caches for a node that is to take about so much memory, at least `memoryByteCountMin`.
-    public mutating func fit(memoryByteCount: Int) {
-        let defaults = Limits()
-        // The program, the entries on their way and the batches of the store do not shrink.
-        let fixed = Self.memoryByteCountMin / 4 * 3
-        let share = Double(max(memoryByteCount, Self.memoryByteCountMin) - fixed)
-        func scaled(_ value: Int) -> Int { Int(Double(value) * share / Double(Self.memoryByteCountDefault - fixed)) }
-        workflow.cacheByteCountMax = scaled(defaults.workflow.cacheByteCountMax)
-        workflow.cachedRunCountMax = scaled(defaults.workflow.cachedRunCountMax)
-        state.cacheByteCount = scaled(defaults.state.cacheByteCount)
-        node.queuedTaskCountMax = scaled(defaults.node.queuedTaskCountMax)
-        guard memoryByteCount < Self.memoryByteCountDefault else { return }
-        node.keptByteCount = UInt64(scaled(Int(defaults.node.keptByteCount)))
-        node.imageHeldByteCountMax = node.keptByteCount
-        node.storeByteCount = max(4 << 20, UInt64(scaled(Int(defaults.node.storeByteCount))))
-        node.unstoredByteCountMax = max(32 << 20, UInt64(scaled(Int(defaults.node.unstoredByteCountMax))))
-    }
-
     /// One command or answer of Temporal's API. Either can hold the largest request, and what a node adds to it.
     package var largeMessageByteCountMax: Int { 2 * wire.messageByteCountMax }
 
@@ -506,30 +488,4 @@ public struct TelemetryLimits: Sendable {
     public var outputFlushMilliseconds: UInt64 = 2_000
 
     public init() {}
-}
-
-/// Of trace contexts, by the standard. Not to be set: what a run came with has to be read alike on every node.
-public enum TraceLimits {
-    /// The length of a `traceparent`.
-    public static let traceparentByteCount = 55
-    /// What is kept of a `tracestate`.
-    public static let tracestateByteCountMax = 512
-    /// Members of a `tracestate` that are kept.
-    public static let tracestateMemberCountMax = 32
-    /// Members with more than this are the first to go when there is no room for all.
-    public static let shortMemberByteCountMax = 128
-    /// A `tracestate` beyond this is not looked at.
-    public static let receivedTracestateByteCountMax = 8 << 10
-}
-
-/// Bounds of the message codec, which takes no configuration.
-public enum CodecLimits {
-    /// A decoding may take this much memory for its structs, whatever the length of its input.
-    public static let decodingByteCountMin = 64 << 10
-    /// Further memory that decoding may take for each byte of input. The smallest Raft entry needs about 22.
-    public static let decodingByteCountPerInputByte = 32
-    /// What each thread keeps between messages.
-    public static let keptArenaByteCountMax = 4 << 20
-    /// Identifiers on the wire stay below 2^63, so that arithmetic on them cannot overflow.
-    public static let identifierMax = UInt64(Int64.max)
 }

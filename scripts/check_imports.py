@@ -15,6 +15,8 @@ FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
 LOGGER_CALL = re.compile(r"logger\.(trace|debug|info|notice|warning|error|critical|log)\(")
 # Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.
 RATE_LIMITED = {"Access", "Cluster", "Features", "Legacy", "Node", "Reactor", "Router", "Transport", "Workflows"}
+# A migration ends before the node serves, so nobody else can cause its lines, and each of them tells of progress.
+MIGRATION_LOG = "machines(configuration) { logger.notice("
 
 
 def rules(manifest: str) -> dict[str, set[str]]:
@@ -45,7 +47,7 @@ def call_mistakes(line: str, folder: str, path: Path) -> Iterator[str]:
             yield f"{prefix}… is called outside of {module}"
     if found := FORBIDDEN_CALL.search(line):
         yield f"'{found[0].strip()}' traps or blocks the loop"
-    if folder in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line):
+    if folder in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line) and MIGRATION_LOG not in line:
         yield "the line passes the rate limit: use NodeContext.log"
 
 

@@ -48,7 +48,8 @@ let tests: KeyValuePairs = [
     "Reactor": "",
     "Messages": "TestMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages", "Cluster": "", "Engine": "",
     "Runtime": "Engine",
-    "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "", "Testing": "",
+    "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "",
+    "Testing": "",
     "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
 ]
 

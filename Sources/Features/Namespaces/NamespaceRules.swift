@@ -5,12 +5,12 @@ import RaftoralWorkflows
 struct NamespaceRules {
     /// The name of a namespace.
     private static let nameByteCountMax = 255
-    /// Temporal's API cannot say "for ever", so 100 years stand for it.
+    /// The retention that stands for none, 100 years: Temporal's API cannot say that runs stay.
     static let foreverMilliseconds: Int64 = 876_000 * 3_600_000
 
     let retentionMillisecondsMin: Int64
 
-    /// Nil: for ever.
+    /// Nil: the runs stay.
     static func milliseconds(_ retention: Temporal.Duration?) -> Int64? {
         guard let retention else { return 0 }
         guard retention.seconds < foreverMilliseconds / 1_000 else { return nil }
@@ -65,7 +65,7 @@ struct NamespaceRules {
         guard let milliseconds = Self.milliseconds(retention), milliseconds < least else { return nil }
         let shown = least % 1_000 == 0 ? "\(least / 1_000) s" : "\(least) ms"
         return
-            "A valid retention period is not set on request. It must be at least \(shown) (--min-retention); 876000h means for ever."
+            "A valid retention period is not set on request. It must be at least \(shown) (--min-retention); 876000h keeps all runs."
     }
 
     private static func problem(archival states: [Temporal.ArchivalState]) -> String? {

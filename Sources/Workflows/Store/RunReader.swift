@@ -156,7 +156,8 @@ package struct RunReader {
             }
         }
         try database.each(
-            "SELECT run, owner, owner_incarnation FROM run_states INDEXED BY states_by_owner WHERE owner IS NOT NULL", []
+            "SELECT run, owner, owner_incarnation FROM run_states INDEXED BY states_by_owner WHERE owner IS NOT NULL",
+            []
         ) {
             totals.owners.append(
                 (LogIndex($0.number(0)), RunOwner(node: NodeID($0.number(1)), incarnation: Incarnation($0.number(2)))))

@@ -29,7 +29,8 @@ extension ExecutionRejection {
                     "temporal.api.errordetails.v1.NamespaceInvalidStateFailure",
                     Temporal.NamespaceInvalidStateFailure(namespace: name, state: .deprecated).encoded())
             )
-        case .outdated: (GRPCStatus(.unavailable, "the cluster has changed while the request was on its way: try again"), nil)
+        case .outdated:
+            (GRPCStatus(.unavailable, "the cluster has changed while the request was on its way: try again"), nil)
         case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)
         case .closing:
             Self.exhausted("workflow operation can not be applied because workflow is closing", .busyWorkflow)

@@ -5,6 +5,7 @@ import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 import RaftoralReactor
+import Synchronization
 
 extension ClusterCommand {
     /// Works on the files of a stopped node; asks no other one.
@@ -12,7 +13,7 @@ extension ClusterCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make a new cluster of one node from a stopped survivor, when a majority is lost permanently.",
             discussion: """
-                Prints what the survivor has and what may be lost, and asks before it changes anything. The new cluster has \
+                Prints what the survivor has and what may be lost, and asks before it makes the cluster. The new cluster has \
                 an id of its own, and its node a new one, so that nodes of the old cluster cannot join it. Keep a copy of \
                 the directory until the new cluster works. Then start the node as usual, and let others join with --peers \
                 and empty data directories.
@@ -30,10 +31,21 @@ extension ClusterCommand {
         /// Gives why nothing was done, if so.
         private func recover(_ loop: EventLoop) async throws(NodeError) -> String? {
             let disk = FileDisk()
-            let recovery = try ClusterRecovery(dataDirectory: dataDirectory, machines: Node.machines(), disk: disk)
+            let isMigrated = Atomic(false)
+            let machines = Node.machines { progress in
+                isMigrated.store(true, ordering: .relaxed)
+                Console.out(progress)
+            }
+            let recovery = try ClusterRecovery(dataDirectory: dataDirectory, machines: machines, disk: disk)
             defer { recovery.close() }
             for line in recovery.report.lines { Console.out(line) }
-            guard yes || isConfirmed() else { return "Not confirmed: nothing was changed.\n  • --yes confirms it." }
+            guard yes || isConfirmed() else {
+                let outcome =
+                    isMigrated.load(ordering: .relaxed)
+                    ? "no new cluster was made. The data was migrated, so earlier releases cannot read it"
+                    : "nothing was changed"
+                return "Not confirmed: \(outcome).\n  • --yes confirms it."
+            }
             let new = try await recovery.carryOut(
                 address: address, disk: disk, work: loop.work, randomSeed: .random(in: .min ... .max))
             Console.out("✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID)")

@@ -69,7 +69,7 @@ package enum RunTables {
         throws(StorageError)
     {
         var all = ChunkedSortedSet<UInt64>()
-        for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY runs_by_run_id"] {
+        for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY states_by_run_id"] {
             try? source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) }
         }
         let reader = RunReader(source, group: .firstWorkflows)

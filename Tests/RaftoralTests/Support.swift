@@ -25,8 +25,13 @@ class LoopTestCase: XCTestCase {
         return true
     }()
 
+    /// So does the run loop of the main thread when it first waits, which XCTest has it do for an asynchronous test.
+    private static let runLoopHasWaited =
+        XCTWaiter.wait(for: [XCTestExpectation(description: "nothing")], timeout: 0.5) == .timedOut
+
     override func setUpWithError() throws {
         XCTAssertTrue(Self.dispatchHasTimers)
+        XCTAssertTrue(Self.runLoopHasWaited)
         // The first loop of a process makes descriptors that stay: the thread pool's and the signal handler's.
         let first = try EventLoop()
         var isDone = false

@@ -92,7 +92,9 @@ extension DurableLog {
         var end = limits.segmentByteCount
         if isSpaceScarce { end = min(end, limits.fillByteCount) }
         if let active {
-            guard active.isSealed || active.position >= limits.segmentByteCount / 4 else { return }
+            // It takes the room of the segment that has gone, so that the directory keeps its size.
+            let replacesRemoved = segments.count == 1 && segments[0].number > 1
+            guard active.isSealed || active.position >= limits.segmentByteCount / 4 || replacesRemoved else { return }
         } else {
             end = min(end, limits.fillByteCount)
         }
@@ -140,15 +142,16 @@ extension DurableLog {
 
     // MARK: Removal
 
-    /// The last entry by which `group` keeps the oldest segment that any group needs, and with it all later ones, when
-    /// there are more of them than there should be: a group in which little happens would otherwise hold on to its few
-    /// entries permanently. Nil when it does not.
+    /// The last entry by which `group` keeps the oldest segment that any group needs, and with it all later ones, when it
+    /// has written to none of these, or when they are too many. A group in which little happens would otherwise hold on to
+    /// its few entries permanently. Nil when it does not.
     public func lastEntryHoldingOldestSegment(of group: GroupID) -> LogIndex? {
-        guard segments.count > limits.segmentCountMax else { return nil }
+        guard segments.count > 1 else { return nil }
         // Those before them stay for members that catch up.
         let needed = segments.drop(while: isUnneeded)
-        guard needed.count > limits.segmentCountMax, let last = needed.first?.entries[group]?.upperBound,
-            last > max(groups[group]?.start.index ?? 0, compactions[group] ?? 0)
+        guard needed.count > 1, let last = needed.first?.entries[group]?.upperBound,
+            last > max(groups[group]?.start.index ?? 0, compactions[group] ?? 0),
+            needed.count > limits.segmentCountMax || needed.dropFirst().allSatisfy({ $0.entries[group] == nil })
         else { return nil }
         return last
     }

@@ -238,14 +238,17 @@ final class DurableLogLimitTests: XCTestCase {
         fixture.mustAppend([.entries(7, entries(1...2))], to: log)
         var last: UInt64 = 0
         while log.segmentCount <= 5 {
-            XCTAssertEqual(log.lastEntryHoldingOldestSegment(of: 7), log.segmentCount > 3 ? 2 : nil)
+            XCTAssertEqual(log.lastEntryHoldingOldestSegment(of: 7), log.segmentCount > 1 ? 2 : nil, "it is idle")
+            XCTAssertEqual(log.lastEntryHoldingOldestSegment(of: 8) != nil, log.segmentCount > 3, "it writes")
             last += 1
-            fixture.mustAppend([.entries(1, entries(last...last, byteCount: 100))], to: log)
+            fixture.mustAppend(
+                [.entries(1, entries(last...last, byteCount: 100)), .entries(8, entries(last...last))], to: log)
             log.compact(1, upTo: LogIndex(last - 1))
             fixture.work.runUntilIdle()
         }
         XCTAssertNil(log.lastEntryHoldingOldestSegment(of: 9))
         log.compact(7, upTo: 2)
+        log.compact(8, upTo: LogIndex(last))
         XCTAssertNil(log.lastEntryHoldingOldestSegment(of: 7))
         last += 1
         fixture.mustAppend([.entries(1, entries(last...last, byteCount: 100))], to: log)
@@ -270,7 +273,7 @@ final class DurableLogLimitTests: XCTestCase {
         while log.segmentCount < 3 { write() }
         fixture.mustAppend([.entries(7, entries(1...2))], to: log)
         while log.segmentCount < 8 {
-            XCTAssertEqual(log.lastEntryHoldingOldestSegment(of: 7), log.segmentCount > 5 ? 2 : nil)
+            XCTAssertEqual(log.lastEntryHoldingOldestSegment(of: 7), log.segmentCount > 3 ? 2 : nil)
             write()
         }
         log.compact(7, upTo: 2)

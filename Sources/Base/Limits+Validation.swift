@@ -89,6 +89,7 @@ extension Limits {
             "0 < raft.committedByteCountPerReadyMax ≤ node.appliedByteCountPerTurnMax")
         try check(node.appliedEntryCountPerTurnMax > 0, "node.appliedEntryCountPerTurnMax > 0")
         try check(node.replayedStoreEntryCount > 0, "node.replayedStoreEntryCount > 0")
+        try check(node.idleStoreEntryCount > 0, "node.idleStoreEntryCount > 0")
         try check(node.keptEntryCount < node.storeEntryCount, "node.keptEntryCount < node.storeEntryCount")
         try check(
             node.storeEntryCount <= node.unstoredEntryCountMax && node.storeByteCount <= node.unstoredByteCountMax,

@@ -231,6 +231,8 @@ public struct NodeLimits: Sendable {
     public var storeByteCount: UInt64 = 16 << 20
     /// As `storeEntryCount`, for entries found at a start. So a node that is killed repeatedly still advances.
     public var replayedStoreEntryCount: UInt64 = 2_000
+    /// As `storeEntryCount`, once no entry has come for two heartbeats.
+    public var idleStoreEntryCount: UInt64 = 500
     /// Applied entries that the state store lacks. Beyond this, commands and the leader's entries wait for the store.
     public var unstoredEntryCountMax: UInt64 = 200_000
     /// The same in bytes of entries. As many may wait to be applied.

@@ -366,6 +366,7 @@ final class Simulation {
         limits.node.appliedByteCountPerTurnMax = 8 << 10
         limits.node.appliedEntryCountPerTurnMax = 16
         limits.node.replayedStoreEntryCount = max(1, profile.snapshotEntryCount / 4)
+        limits.node.idleStoreEntryCount = max(1, profile.snapshotEntryCount / 2)
         limits.node.storeEntryCount = profile.snapshotEntryCount
         limits.node.unstoredEntryCountMax = 4 * profile.snapshotEntryCount
         limits.node.keptEntryCount = profile.keptEntryCount

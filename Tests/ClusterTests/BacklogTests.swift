@@ -115,6 +115,20 @@ final class BacklogTests: XCTestCase {
         XCTAssertFalse(group.wantsStoring)
     }
 
+    func test_aPauseBringsTheStoreUpToDate() throws {
+        for (idleCount, isStored) in [(Self.entryCount, true), (Self.entryCount + 1, false)] {
+            var limits = limits
+            (limits.node.idleStoreEntryCount, limits.node.replayedStoreEntryCount) = (idleCount, .max)
+            let group = try makeGroup(limits)
+            for _ in 0..<1_000 where group.core.hasReady { _ = try turn(group) }
+            for _ in 0...2 * limits.raft.heartbeatTicks {
+                XCTAssertFalse(group.wantsStoring)
+                _ = group.tick(now: 0) { "" }
+            }
+            XCTAssertEqual(group.wantsStoring, isStored)
+        }
+    }
+
     func test_theLimitsOfATurnAgree() {
         var limits = Limits()
         limits.node.appliedByteCountPerTurnMax = limits.raft.committedByteCountPerReadyMax - 1

@@ -10,6 +10,8 @@ extension RaftGroup {
 
     private var storeEntryCount: UInt64 {
         let count = limits.node.storeEntryCount
+        // A pause is the time to store what the next list or start would wait for.
+        if quietTickCount > 2 * limits.raft.heartbeatTicks { return min(count, limits.node.idleStoreEntryCount) }
         return storedIndex < recoveredEnd ? min(count, limits.node.replayedStoreEntryCount) : count
     }
 

@@ -46,6 +46,8 @@ final class RaftGroup {
     var storedIndex: LogIndex
     /// Data of the entries applied since.
     var unstoredByteCount: UInt64 = 0
+    /// Since an entry was last applied.
+    private(set) var quietTickCount = 0
     /// What the core has handed out to be applied, and the machine cannot take yet. The first may be applied in part.
     private(set) var unapplied: Deque<Message> = []
     /// Data of the entries in the log that are not applied, about.
@@ -135,6 +137,7 @@ final class RaftGroup {
     /// Returns what ends without an answer of the group, with the reason.
     func tick(now: Nanoseconds, unansweredReason: () -> String) -> [CallerAnswer] {
         core.tick()
+        quietTickCount += 1
         // A proposal that many later ones have overtaken is lost, and would soon hold up new ones.
         let isPassed = proposals.distance(to: proposals.latestSequence) > machine.recognisedProposalCount / 2
         let patience = Nanoseconds.milliseconds(limits.node.proposalRetryMilliseconds) / (isPassed ? 8 : 1)
@@ -328,7 +331,7 @@ final class RaftGroup {
                 lookAhead(after: entry.index)
                 return false
             }
-            turnEntryCount += 1
+            (turnEntryCount, quietTickCount) = (turnEntryCount + 1, 0)
             unappliedByteCount =
                 entry.index == log.lastIndex
                 ? 0 : unappliedByteCount - min(unappliedByteCount, UInt64(entry.data.count))

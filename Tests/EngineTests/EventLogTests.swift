@@ -54,6 +54,13 @@ final class EventLogTests: XCTestCase {
         }
     }
 
+    func test_eventsAreWorthDroppingIfAQuarterGoes() {
+        let log = log(count: 9)
+        XCTAssertTrue(log.isWorthDropping(before: 9, except: [1, 1, 1, 1, 1, 1, 1, 1, 9]))
+        XCTAssertFalse(log.isWorthDropping(before: 9, except: Array(2...8)))
+        XCTAssertFalse(log.isWorthDropping(before: 2, except: []))
+    }
+
     func test_aPageHasItsFirstEventAndStaysWithinItsLimits() {
         let log = log(count: 10)
         let three = log.slice(from: 2, through: 4).count

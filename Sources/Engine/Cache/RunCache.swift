@@ -50,6 +50,7 @@ package final class RunCache {
 
     /// Runs that eviction passes in one turn.
     private static let passedCountMax = 2_048
+    private static let smallCount = 1_024
 
     package var count: Int { byIndex.count }
     package var changedCount: Int { changed.count }
@@ -163,6 +164,7 @@ package final class RunCache {
     /// - Parameter release: false keeps the run.
     func evict(byteCountMax: Int, countMax: Int, release: (Execution) -> Bool) {
         if absent.count > countMax / 8 { absent = [] }
+        if count >= Self.smallCount { reserve(runCount: min(countMax, byteCountMax / Execution.memoryByteCountMin)) }
         for _ in 0..<min(queue.count, Self.passedCountMax) {
             guard byteCount > byteCountMax || count > countMax, let run = queue.popFirst() else { return }
             if run.cached.isChanged || run.cached.batch > durableBatch {
@@ -174,6 +176,14 @@ package final class RunCache {
                 remove(run)
             }
         }
+    }
+
+    /// A dictionary that grows hashes all its keys in one turn, so it does that while it is small.
+    private func reserve(runCount: Int) {
+        // Changed runs stay, even beyond the limit.
+        let count = min(runCount, 1 << 24) + 16_384
+        if byIndex.capacity < count { byIndex.reserveCapacity(count) }
+        if byName.capacity < 3 * count { byName.reserveCapacity(3 * count) }
     }
 
     private func remove(_ run: Execution) {

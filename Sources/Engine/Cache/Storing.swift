@@ -64,7 +64,9 @@ extension ExecutionMachine {
         {
             first = unseen
         }
-        run.history.drop(before: first, except: run.neededEventIDs)
+        let needed = run.neededEventIDs
+        guard run.history.isWorthDropping(before: first, except: needed) else { return false }
+        run.history.drop(before: first, except: needed)
         return true
     }
 

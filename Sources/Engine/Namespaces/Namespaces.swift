@@ -166,9 +166,8 @@ extension ExecutionMachine {
         guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }
         namespaces.remove(scope)
         runningCount -= scope.runningCount
-        for run in cache.runs where run.space === scope && run.isFunction && run.isRunning {
-            functionEffects.append(.forgotten(run.id))
-        }
+        let functions = cache.unorderedRuns.filter { $0.space === scope && $0.isFunction && $0.isRunning }
+        functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
         change.effects.append(.namespaceDeleted(scope.number))
     }
 

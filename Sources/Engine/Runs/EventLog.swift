@@ -175,6 +175,15 @@ public struct EventLog: Equatable, Sendable {
         (older, olderByteCount) = (joined, byteCount - tail.bytes.count)
     }
 
+    /// `drop` copies what stays. This tells whether it frees at least a quarter.
+    func isWorthDropping(before first: Int64, except ids: [Int64]) -> Bool {
+        let first = max(first, tail.firstID)
+        let kept = Set(ids).reduce(slice(from: first, through: count).count) {
+            $0 + ($1 < first ? slice(from: $1, through: $1).count : 0)
+        }
+        return kept <= older.reduce(tail.bytes.count) { $0 + $1.bytes.count } / 4 * 3
+    }
+
     /// Drops the events before `first` from memory, except those of `ids`.
     mutating func drop(before first: Int64, except ids: [Int64]) {
         let first = min(max(first, tail.firstID), count + 1)

@@ -278,11 +278,13 @@ public final class Execution {
     /// Of what commands and reports of activities make grow outside the history.
     var openByteCount: Int { activities.byteCount + timers.byteCount + outboxByteCount }
 
-    /// What it takes in memory, with the objects and the tables of the cache that it needs. Measured.
+    /// Of its objects, and the tables of the cache that it needs. Measured.
+    static let memoryByteCountMin = 2_000
+
     package var memoryByteCount: Int {
         let parts = byteCount - history.byteCount - 8 * Int(history.count)
-        return 2_000 + parts + 2 * (activities.byteCount + timers.byteCount) + history.memoryByteCount
-            + (function?.byteCount ?? 0)
+        return Self.memoryByteCountMin + parts + 2 * (activities.byteCount + timers.byteCount)
+            + history.memoryByteCount + (function?.byteCount ?? 0)
     }
 
     func refreshByteCount() {

@@ -34,7 +34,7 @@ struct RunBatches {
 
     /// Changed runs cannot leave memory, so entries have to wait for the store.
     func isFull(_ engine: ExecutionMachine) -> Bool {
-        engine.cache.changedCount >= 3 * Self.changedCountPerBatch
+        engine.cache.changedCount >= Self.changedCountPerBatch / 2 * 3
             || engine.cache.changedByteCount > max(engine.limits.cacheByteCountMax / 8 * 3, 4 << 20)
     }
 

@@ -168,9 +168,11 @@ package final class EngineMachine: StateMachine {
         guard anticipated.count < Self.fetchedCountMax,
             let content = unsafeDowncast(proposal, to: ProposedCommand.self).content
         else { return }
-        // A reset reads whole histories, which need not be read twice.
-        if case .execution(.reset, _, _) = content { return }
-        collectNeeds(of: content, at: 0, &anticipated)
+        switch content {
+        // A reset reads whole histories, which need not be read twice. A run that executes is in memory.
+        case .execution(.reset, _, _), .own(.checkpoint): return
+        default: collectNeeds(of: content, at: 0, &anticipated)
+        }
     }
 
     private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {

@@ -175,6 +175,7 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
+        guard state.workflowTask != nil || !activities.isEmpty else { return [] }
         var rows = ([waitingWorkflowTask] + activities.map(waitingTask)).compactMap { $0 }.map {
             TaskRow(
                 key: $0.queue.values + $0.position.values,

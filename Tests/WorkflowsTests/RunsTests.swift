@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralStorage
 import RaftoralTransport
 import XCTest
 
@@ -22,5 +23,23 @@ final class RunsTests: XCTestCase {
         XCTAssertEqual([refusals(), refusals(), refusals()], [[], [], [.resourceExhausted]])
         group.commit()
         XCTAssertEqual(refusals(), [])
+    }
+
+    /// The time of release 0.1.0 could go back.
+    func test_theNewestRunOfAWorkflowNeedNotHaveEndedLast() throws {
+        let group = try makeGroup { $0.workflow.cachedRunCountMax = 0 }
+        for _ in 0..<2 {
+            group.start("w")
+            group.apply(.terminate(.init(request: .init(workflowExecution: .init(workflowID: "w")))))
+        }
+        group.save()
+        var batch = StateBatch(
+            head: StateHead(metadata: .init(index: group.appliedIndex, term: 1, confState: .init()), digest: 0))
+        batch.perform { database throws(StorageError) in
+            try database.run("UPDATE run_states SET closed_ms = closed_ms + 1000 WHERE run = 1")
+        }
+        group.store.write(batch) { if case .failure(let error) = $0 { XCTFail("\(error)") } }
+        group.commit()
+        XCTAssertEqual(group.newest("w")?.id.index, 3)
     }
 }

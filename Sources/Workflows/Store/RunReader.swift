@@ -27,10 +27,12 @@ package struct RunReader {
                     [.integer(Int64(namespace)), .text(id.text)]
                 )
             case .newest(let namespace, let id):
+                // The time of release 0.1.0 could go back, so the newest run need not be the last to have ended.
                 (
                     """
-                    SELECT run, superseded FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
-                    ORDER BY closed_ms DESC, run DESC LIMIT 1
+                    SELECT run, superseded FROM run_states WHERE run = (SELECT max(run) FROM (
+                    SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
+                    ORDER BY closed_ms DESC, run DESC LIMIT 100))
                     """, [.integer(Int64(namespace)), .text(id.text)]
                 )
             }

@@ -6,6 +6,8 @@ import RaftoralWorkflows
 
 /// Moves the runs of a state store of release 0.1.0 or 0.2.0 into the present tables. Each transaction moves some and deletes their old
 /// rows, so the next start continues after a crash. No log entry has a part in it: every replica gets the same rows by itself.
+///
+/// A trial, as by `raftoral log verify`, writes to memory. So it moves only the runs that the release had in memory: its log needs no others.
 struct StoreMigration {
     /// Runs that one transaction of a migration moves.
     private static let runCountPerTransactionMax = 5_000
@@ -29,14 +31,14 @@ struct StoreMigration {
                 hasOldTables || group != nil && version < EngineTables.schemaVersion
             else { return }
             // The old and the new rows of one transaction, and a compact copy of the whole.
-            try database.requireSpace(for: try database.byteCount / 2 * 3, to: "migrate")
+            if !database.isTrial { try database.requireSpace(for: try database.byteCount / 2 * 3, to: "migrate") }
             try database.transaction { () throws(StorageError) in try begin(from: version) }
         }
         let total =
             try database.number("SELECT count(*) FROM executions")
             + database.number("SELECT count(*) FROM runs WHERE remembered = 0")
         var done = 0
-        for step in [moveExecution, moveEndedRun] {
+        for step in database.isTrial ? [moveExecution] : [moveExecution, moveEndedRun] {
             var last: Int64? = 0
             while last != nil {
                 report("migrating \(database.path) to format \(EngineTables.schemaVersion): \(done) of \(total) runs")
@@ -55,6 +57,7 @@ struct StoreMigration {
                 try database.checkpoint()
             }
         }
+        if database.isTrial { return }
         try database.transaction { () throws(StorageError) in try end(report) }
         try database.checkpoint()
         report("migrated \(done) runs of \(database.path)")
@@ -105,7 +108,8 @@ struct StoreMigration {
     /// The next run of release 0.2.0, whose old rows are deleted. An ended one that cannot be decoded keeps them.
     private func moveExecution(after last: Int64) throws(StorageError) -> (Int64, StoredExecution?)? {
         let next = try database.first(
-            "SELECT run, state, remembered FROM executions WHERE run > ? ORDER BY run LIMIT 1", [.integer(last)]
+            "SELECT run, state, remembered FROM executions WHERE run > ? AND remembered >= ? ORDER BY run LIMIT 1",
+            [.integer(last), .integer(database.isTrial ? 1 : 0)]
         ) {
             (index: $0.integer(0), state: $0.bytes(1), isRemembered: $0.integer(2) == 1)
         }

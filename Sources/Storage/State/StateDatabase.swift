@@ -84,6 +84,8 @@ package final class StateDatabase {
     deinit { close() }
 
     var isOpen: Bool { connection != nil }
+    /// What is written stays in memory, and is discarded.
+    package var isTrial: Bool { disk is OverlayDisk }
     var journalByteCount: Int { (loggedPageCount ?? 0) * CheckpointMark.frameByteCount }
 
     package func close() {

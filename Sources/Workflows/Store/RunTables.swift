@@ -70,7 +70,9 @@ package enum RunTables {
     {
         var all = ChunkedSortedSet<UInt64>()
         for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY states_by_run_id"] {
-            try? source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) }
+            do { try source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) } } catch {
+                guard case .damaged = error else { throw error }
+            }
         }
         let reader = RunReader(source, group: .firstWorkflows)
         while !all.isEmpty {

@@ -203,10 +203,10 @@ class Processes:
         self.started.append(node)
         return node
 
-    def cluster(self, count):
+    def cluster(self, count, *flags):
         """Nodes that are voters of every group."""
-        first = self.node("--bootstrap").wait_until_running()
-        nodes = [first] + [self.node("--peers", first.address, "--discovery-timeout", 300) for _ in range(count - 1)]
+        first = self.node("--bootstrap", *flags).wait_until_running()
+        nodes = [first] + [self.node("--peers", first.address, "--discovery-timeout", 300, *flags) for _ in range(count - 1)]
         for node in nodes:
             node.wait_until_running()
         wait_for_voters(first, count)

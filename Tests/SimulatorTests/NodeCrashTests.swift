@@ -1,7 +1,11 @@
 import Foundation
 import RaftoralBase
+import RaftoralMessages
+import RaftoralRuntime
 import RaftoralStorage
 import RaftoralStorageTesting
+import RaftoralTemporalMessages
+import RaftoralTransport
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralCluster
@@ -29,8 +33,11 @@ final class NodeCrashTests: XCTestCase {
 
     func test_noOperationThatFailsLosesAnything() throws {
         let clean = FaultDisk(seed: 1)
-        XCTAssertEqual(Scenario(disk: clean).run(), .ended)
+        let scenario = Scenario(disk: clean, hasRuns: true)
+        XCTAssertEqual(scenario.run(), .ended)
         let count = clean.operationCount
+        XCTAssertEqual(scenario.startedIDs.count, 10)
+        XCTAssertLessThan(try storedRuns(in: "/data/state", on: clean.copy()).count, 20, "some runs have expired")
         XCTAssertGreaterThan(count, 200, "the scenario has many operations")
         XCTAssertTrue(clean.paths.contains { $0.hasSuffix("/1.state") }, "\(clean.paths)")
         XCTAssertFalse(clean.paths.contains { $0.hasSuffix("/0000000000000001.log") }, "the log was truncated")
@@ -52,7 +59,7 @@ final class NodeCrashTests: XCTestCase {
         case .failure: disk.inject(.at(operation))
         case .noSpace: disk.inject(.at(operation, .noSpace))
         }
-        let scenario = Scenario(disk: disk)
+        let scenario = Scenario(disk: disk, hasRuns: true)
         let end = scenario.run()
         XCTAssertNotEqual(end, .hung, context)
         if trouble == .noSpace, case .failed(let error) = end {
@@ -67,7 +74,7 @@ final class NodeCrashTests: XCTestCase {
         trouble == .kill ? disk.killProcess() : disk.crash()
         // What a start has found is there from then on.
         for _ in 0..<2 {
-            let node = TestMachine(disk: disk)
+            let node = scenario.makeMachine()
             guard case .success = node.start() else {
                 XCTFail("\(context): \(node.outcomeText)")
                 break
@@ -76,6 +83,12 @@ final class NodeCrashTests: XCTestCase {
                 let value = node.value(of: key)
                 XCTAssertTrue(accepted.contains(value), "\(context): \(key) is \(value ?? "missing")")
                 scenario.accepted[key] = [value]
+            }
+            for id in scenario.startedIDs {
+                let answer = node.ask { node throws(GRPCStatus) in
+                    try await node.workflowResult(GetWorkflowResultRequest(workflowID: id))
+                }
+                XCTAssertEqual(try? answer?.get().status, .completed, "\(context): \(id)")
             }
             node.end(losesPower: true)
         }
@@ -159,11 +172,33 @@ private final class Scenario {
     /// The node has run, in whichever life.
     private(set) var hasStarted = false
 
-    init(disk: FaultDisk) { self.disk = disk }
+    /// Of the workflows whose starts were acknowledged, and which do not expire.
+    private(set) var startedIDs: [String] = []
+    private let hasRuns: Bool
+
+    /// - Parameter hasRuns: it also starts workflows, which leave the tiny cache. Half of them expire.
+    init(disk: FaultDisk, hasRuns: Bool = false) { (self.disk, self.hasRuns) = (disk, hasRuns) }
+
+    func makeMachine() -> TestMachine {
+        let node = TestMachine(disk: disk)
+        SampleWorkflows.register(in: &node.registry)
+        return node
+    }
+
+    private func startRuns(_ id: String, on node: TestMachine) {
+        let brief = ExecutionCommand.registerNamespace(.init(record: .init(name: "brief", retentionMilliseconds: 1)))
+        node.node?.workflows.group.propose(brief) { _ in }
+        for namespace in ["", "brief"] {
+            let input = Payload(data: Array(#"{"message":"ping"}"#.utf8))
+            let start = StartWorkflowRequest(workflowID: id, type: "ping_pong", input: input, namespace: namespace)
+            let answer = node.ask { node throws(GRPCStatus) in try await node.startWorkflow(start) }
+            if case .success? = answer, namespace.isEmpty { startedIDs.append(id) }
+        }
+    }
 
     func run() -> End {
         for life in 0..<2 {
-            let node = TestMachine(disk: disk)
+            let node = makeMachine()
             switch node.start() {
             case .success: hasStarted = true
             case .failure(let error):
@@ -178,6 +213,7 @@ private final class Scenario {
                 let value = "\(life)-\(number)-" + String(repeating: "x", count: number * 9 % 300)
                 accepted[key, default: [nil]].append(value)
                 if node.put(key, value) { accepted[key] = [value] }
+                if hasRuns, number % 8 == 0 { startRuns("run-\(life)-\(number)", on: node) }
                 guard let error = node.stopReason else { continue }
                 node.end()
                 return .failed(error)

@@ -51,8 +51,10 @@ struct RunSearch {
         _ condition: Condition, after position: ListPosition?, expectedCount: Int, _ take: (Execution, Int64) -> Bool
     ) throws(StorageError) -> ListPosition? {
         let reader = RunReader(database, group: scope.group)
-        var walk = try Walk(self, condition, columns: "\(SQL.runColumns), checkpoint_count", from: position)
         let (best, ordered) = try RunPlanner(self).sources(for: condition)
+        // Checking an attribute takes another page of the store for each run.
+        let unchecked: Condition = best.isExact && condition.terms.count == 1 ? .all([]) : condition
+        var walk = try Walk(self, unchecked, columns: "\(SQL.runColumns), checkpoint_count", from: position)
         func visit(_ row: StateStatement) -> Bool {
             // One damaged run must not hide all others.
             guard let run = try? reader.run(from: row) else { return true }

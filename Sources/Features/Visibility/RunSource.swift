@@ -15,6 +15,8 @@ struct RunSource {
     var ranges: [Range]
     /// Its rows; an estimate if they are more than a probe reads.
     var count: Int64
+    /// It is ordered, and has only runs for which its term holds.
+    var isExact = false
 
     var isOrdered: Bool { ranges.allSatisfy(\.isOrdered) }
 }
@@ -67,7 +69,9 @@ struct RunPlanner {
             return union
         case .term(let term):
             guard let ranges = ranges(for: term) else { return nil }
-            return RunSource(ranges: ranges, count: condition.isCounted ? try counted(condition) : try probe(ranges))
+            var source = RunSource(ranges: ranges, count: try condition.isCounted ? counted(condition) : probe(ranges))
+            if case .attribute = term.subject { source.isExact = source.isOrdered }
+            return source
         }
     }
 

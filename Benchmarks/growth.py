@@ -35,7 +35,6 @@ class Growth:
         self.former: pathlib.Path | None = arguments.former
         self.rows: list[str] = arguments.rows
         self.figures: list[list[str]] = []
-        self.probe_count = 0
         run("cc", "-O2", "-o", self.generator, ROOT / "Benchmarks/grow.c", "-lnghttp2", "-lpthread")
 
     def scaled(self, count: int) -> int:
@@ -67,10 +66,6 @@ class Growth:
         measures = {name: measure for name, measure in measures.items() if name in self.rows}
         with self.node() as node:
             self.start_probes(node)
-            self.grow(node, "waiting", few)
-            references = {name: measure(node) for name, measure in measures.items()}
-        with self.node() as node:
-            self.start_probes(node)
             self.grow(node, "waiting", some)
             before = node.peak_mebibytes
             self.grow(node, "waiting", many - some, "-o", some)
@@ -80,23 +75,27 @@ class Growth:
             if "waiting" in self.rows:
                 self.grow(node, "wake", many, "-s", "note")
                 self.report("… peak resident MiB after each was woken", node.peak_mebibytes, MEBIBYTES_MAX)
-            for name, measure in measures.items():
-                seconds = measure(node)
-                self.report(f"{name} to the first task with {few:,} runs, median of 5 (s)", statistics.median(references[name]))
-                self.report(f"… with {many:,}", statistics.median(seconds))
-                self.report("… the longest of these", max(seconds))
-                self.report("… ratio of the medians", statistics.median(seconds) / statistics.median(references[name]), 2)
+            with Node(self.program, self.folder / "small", "--bootstrap") as small:
+                self.start_probes(small)
+                self.grow(small, "waiting", few)
+                for name, measure in measures.items():
+                    self.compare(name, measure([small, node]))
+
+    def compare(self, name: str, seconds: list[list[float]]) -> None:
+        few, many = map(statistics.median, seconds)
+        self.report(f"{name} to the first task with {self.scaled(10_000):,} runs, median of 5 (s)", few)
+        self.report(f"… with {self.scaled(1_000_000):,}", many)
+        self.report("… the longest of these", max(seconds[1]))
+        self.report("… ratio of the medians", many / few, 2)
 
     def start_probes(self, node: Node) -> None:
         """Waiting runs that are older than all others, so that no cache has them."""
         Grown(self.generator, node, "waiting", 10, "-x", "probe")
-        self.probe_count = 0
         for number in range(10):
             node.call("ResetStickyTaskQueue", field(2, field(1, b"probe-%08d" % number)))
 
-    def first_task_seconds(self, node: Node, began: float) -> float:
-        name = b"probe-%08d" % self.probe_count
-        self.probe_count += 1
+    def first_task_seconds(self, node: Node, probe: int, began: float) -> float:
+        name = b"probe-%08d" % probe
         execution = field(2, field(1, name))
         node.call_until_answered("SignalWorkflowExecution", execution, field(3, b"note"), field(6, name))
         if name not in node.call_until_answered("PollWorkflowTaskQueue", field(2, field(1, b"probe-queue-0"))):
@@ -105,28 +104,35 @@ class Growth:
         node.call_until_answered("TerminateWorkflowExecution", execution)
         return seconds
 
-    def restart_seconds(self, node: Node) -> list[float]:
-        seconds = []
-        for _ in range(5):
-            node.kill()
-            began = time.monotonic()
-            node.launch()
-            seconds.append(self.first_task_seconds(node, began))
-        wait_until("the node is ready", node.is_ready)
+    def restart_seconds(self, nodes: list[Node]) -> list[list[float]]:
+        """The nodes take turns, so that other work on the machine slows both. Each has just had the same load: a start reads the
+        newest log."""
+        seconds: list[list[float]] = [[] for _ in nodes]
+        for probe in range(5):
+            for node, found in zip(nodes, seconds):
+                Grown(self.generator, node, "waiting", self.scaled(1_000), "-x", f"before-{probe}")
+                node.kill()
+                began = time.monotonic()
+                node.launch()
+                found.append(self.first_task_seconds(node, probe, began))
+                wait_until("the node is ready", node.is_ready)
         return seconds
 
-    def election_seconds(self, first: Node) -> list[float]:
-        seconds = []
-        with first.joined("second") as second, first.joined("third") as third:
-            nodes = [first, second, third]
-            for _ in range(5):
-                wait_until("a node leads", lambda: any(node.leads() for node in nodes))
-                leader = next(node for node in nodes if node.leads())
-                began = time.monotonic()
-                leader.kill()
-                seconds.append(self.first_task_seconds(next(node for node in nodes if node is not leader), began))
-                leader.launch()
-                wait_until("the former leader is ready", leader.is_ready, 600)
+    def election_seconds(self, firsts: list[Node]) -> list[list[float]]:
+        seconds: list[list[float]] = [[] for _ in firsts]
+        with contextlib.ExitStack() as stack:
+            clusters = [
+                [first, *(stack.enter_context(first.joined(f"{first.data.name}-{number}")) for number in (2, 3))] for first in firsts
+            ]
+            for probe in range(5, 10):
+                for nodes, found in zip(clusters, seconds):
+                    wait_until("a node leads", lambda: any(node.leads() for node in nodes))  # noqa: B023
+                    leader = next(node for node in nodes if node.leads())
+                    began = time.monotonic()
+                    leader.kill()
+                    found.append(self.first_task_seconds(next(node for node in nodes if node is not leader), probe, began))
+                    leader.launch()
+                    wait_until("the former leader is ready", leader.is_ready, 600)
         return seconds
 
     def started(self) -> None:
@@ -166,6 +172,10 @@ class Growth:
         count = self.scaled(1_000_000)
         with self.node() as node:
             self.grow(node, "ended", count, *SMALL)
+            # It waits for the batch with the last runs, and a checkpoint follows. Both would have happened without it.
+            first = Grown(self.generator, node, "count", count).reads["count_by_status"]
+            self.report("the first count after the load, with that batch: ms of processor time", first)
+            time.sleep(2)
             for name, milliseconds in (self.grow(node, "lists", count).reads | self.grow(node, "pages", count).reads).items():
                 # This one also asks for a prefix, which all runs have.
                 most = None if name == "count_by_status" else 20

@@ -1852,6 +1852,276 @@ void   raftoral__delete_workflow_response__free_unpacked
   assert(message->base.descriptor == &raftoral__delete_workflow_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__running_limit__init
+                     (Raftoral__RunningLimit         *message)
+{
+  static const Raftoral__RunningLimit init_value = RAFTORAL__RUNNING_LIMIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__running_limit__get_packed_size
+                     (const Raftoral__RunningLimit *message)
+{
+  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__running_limit__pack
+                     (const Raftoral__RunningLimit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__running_limit__pack_to_buffer
+                     (const Raftoral__RunningLimit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunningLimit *
+       raftoral__running_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunningLimit *)
+     protobuf_c_message_unpack (&raftoral__running_limit__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__running_limit__free_unpacked
+                     (Raftoral__RunningLimit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__running_limit__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__set_limit_request__init
+                     (Raftoral__SetLimitRequest         *message)
+{
+  static const Raftoral__SetLimitRequest init_value = RAFTORAL__SET_LIMIT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__set_limit_request__get_packed_size
+                     (const Raftoral__SetLimitRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__set_limit_request__pack
+                     (const Raftoral__SetLimitRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__set_limit_request__pack_to_buffer
+                     (const Raftoral__SetLimitRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SetLimitRequest *
+       raftoral__set_limit_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SetLimitRequest *)
+     protobuf_c_message_unpack (&raftoral__set_limit_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__set_limit_request__free_unpacked
+                     (Raftoral__SetLimitRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__set_limit_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__set_limit_response__init
+                     (Raftoral__SetLimitResponse         *message)
+{
+  static const Raftoral__SetLimitResponse init_value = RAFTORAL__SET_LIMIT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__set_limit_response__get_packed_size
+                     (const Raftoral__SetLimitResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__set_limit_response__pack
+                     (const Raftoral__SetLimitResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__set_limit_response__pack_to_buffer
+                     (const Raftoral__SetLimitResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SetLimitResponse *
+       raftoral__set_limit_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SetLimitResponse *)
+     protobuf_c_message_unpack (&raftoral__set_limit_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__set_limit_response__free_unpacked
+                     (Raftoral__SetLimitResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__list_limits_request__init
+                     (Raftoral__ListLimitsRequest         *message)
+{
+  static const Raftoral__ListLimitsRequest init_value = RAFTORAL__LIST_LIMITS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__list_limits_request__get_packed_size
+                     (const Raftoral__ListLimitsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__list_limits_request__pack
+                     (const Raftoral__ListLimitsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__list_limits_request__pack_to_buffer
+                     (const Raftoral__ListLimitsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ListLimitsRequest *
+       raftoral__list_limits_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ListLimitsRequest *)
+     protobuf_c_message_unpack (&raftoral__list_limits_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__list_limits_request__free_unpacked
+                     (Raftoral__ListLimitsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__list_limits_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__list_limits_response__init
+                     (Raftoral__ListLimitsResponse         *message)
+{
+  static const Raftoral__ListLimitsResponse init_value = RAFTORAL__LIST_LIMITS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__list_limits_response__get_packed_size
+                     (const Raftoral__ListLimitsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__list_limits_response__pack
+                     (const Raftoral__ListLimitsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__list_limits_response__pack_to_buffer
+                     (const Raftoral__ListLimitsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ListLimitsResponse *
+       raftoral__list_limits_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ListLimitsResponse *)
+     protobuf_c_message_unpack (&raftoral__list_limits_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__list_limits_response__free_unpacked
+                     (Raftoral__ListLimitsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__list_limits_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__limit_usage__init
+                     (Raftoral__LimitUsage         *message)
+{
+  static const Raftoral__LimitUsage init_value = RAFTORAL__LIMIT_USAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__limit_usage__get_packed_size
+                     (const Raftoral__LimitUsage *message)
+{
+  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__limit_usage__pack
+                     (const Raftoral__LimitUsage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__limit_usage__pack_to_buffer
+                     (const Raftoral__LimitUsage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__LimitUsage *
+       raftoral__limit_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__LimitUsage *)
+     protobuf_c_message_unpack (&raftoral__limit_usage__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__limit_usage__free_unpacked
+                     (Raftoral__LimitUsage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__limit_usage__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message)
 {
@@ -7180,6 +7450,318 @@ const ProtobufCMessageDescriptor raftoral__delete_workflow_response__descriptor 
   (ProtobufCMessageInit) raftoral__delete_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__running_limit__field_descriptors[5] =
+{
+  {
+    "workflow_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunningLimit, workflow_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunningLimit, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunningLimit, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attribute",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunningLimit, attribute),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "per_key",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunningLimit, per_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__running_limit__field_indices_by_name[] = {
+  3,   /* field[3] = attribute */
+  2,   /* field[2] = count */
+  4,   /* field[4] = per_key */
+  1,   /* field[1] = task_queue */
+  0,   /* field[0] = workflow_type */
+};
+static const ProtobufCIntRange raftoral__running_limit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__running_limit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunningLimit",
+  "RunningLimit",
+  "Raftoral__RunningLimit",
+  "raftoral",
+  sizeof(Raftoral__RunningLimit),
+  5,
+  raftoral__running_limit__field_descriptors,
+  raftoral__running_limit__field_indices_by_name,
+  1,  raftoral__running_limit__number_ranges,
+  (ProtobufCMessageInit) raftoral__running_limit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__set_limit_request__field_descriptors[3] =
+{
+  {
+    "limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetLimitRequest, limit),
+    &raftoral__running_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetLimitRequest, removes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetLimitRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__set_limit_request__field_indices_by_name[] = {
+  0,   /* field[0] = limit */
+  2,   /* field[2] = namespace */
+  1,   /* field[1] = removes */
+};
+static const ProtobufCIntRange raftoral__set_limit_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__set_limit_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetLimitRequest",
+  "SetLimitRequest",
+  "Raftoral__SetLimitRequest",
+  "raftoral",
+  sizeof(Raftoral__SetLimitRequest),
+  3,
+  raftoral__set_limit_request__field_descriptors,
+  raftoral__set_limit_request__field_indices_by_name,
+  1,  raftoral__set_limit_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_limit_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__set_limit_response__field_descriptors NULL
+#define raftoral__set_limit_response__field_indices_by_name NULL
+#define raftoral__set_limit_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetLimitResponse",
+  "SetLimitResponse",
+  "Raftoral__SetLimitResponse",
+  "raftoral",
+  sizeof(Raftoral__SetLimitResponse),
+  0,
+  raftoral__set_limit_response__field_descriptors,
+  raftoral__set_limit_response__field_indices_by_name,
+  0,  raftoral__set_limit_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_limit_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__list_limits_request__field_descriptors[1] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListLimitsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__list_limits_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__list_limits_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__list_limits_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ListLimitsRequest",
+  "ListLimitsRequest",
+  "Raftoral__ListLimitsRequest",
+  "raftoral",
+  sizeof(Raftoral__ListLimitsRequest),
+  1,
+  raftoral__list_limits_request__field_descriptors,
+  raftoral__list_limits_request__field_indices_by_name,
+  1,  raftoral__list_limits_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__list_limits_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__list_limits_response__field_descriptors[1] =
+{
+  {
+    "limits",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__ListLimitsResponse, n_limits),
+    offsetof(Raftoral__ListLimitsResponse, limits),
+    &raftoral__limit_usage__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__list_limits_response__field_indices_by_name[] = {
+  0,   /* field[0] = limits */
+};
+static const ProtobufCIntRange raftoral__list_limits_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__list_limits_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ListLimitsResponse",
+  "ListLimitsResponse",
+  "Raftoral__ListLimitsResponse",
+  "raftoral",
+  sizeof(Raftoral__ListLimitsResponse),
+  1,
+  raftoral__list_limits_response__field_descriptors,
+  raftoral__list_limits_response__field_indices_by_name,
+  1,  raftoral__list_limits_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__list_limits_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__limit_usage__field_descriptors[3] =
+{
+  {
+    "limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LimitUsage, limit),
+    &raftoral__running_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "running_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LimitUsage, running_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "waiting_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__LimitUsage, waiting_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__limit_usage__field_indices_by_name[] = {
+  0,   /* field[0] = limit */
+  1,   /* field[1] = running_count */
+  2,   /* field[2] = waiting_count */
+};
+static const ProtobufCIntRange raftoral__limit_usage__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__limit_usage__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.LimitUsage",
+  "LimitUsage",
+  "Raftoral__LimitUsage",
+  "raftoral",
+  sizeof(Raftoral__LimitUsage),
+  3,
+  raftoral__limit_usage__field_descriptors,
+  raftoral__limit_usage__field_indices_by_name,
+  1,  raftoral__limit_usage__number_ranges,
+  (ProtobufCMessageInit) raftoral__limit_usage__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[6] =
 {
   {
@@ -9685,7 +10267,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[11] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[13] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -9698,6 +10280,8 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "QueryWorkflow", &raftoral__query_workflow_request__descriptor, &raftoral__query_workflow_response__descriptor },
   { "UpdateWorkflow", &raftoral__update_workflow_request__descriptor, &raftoral__update_workflow_response__descriptor },
   { "DeleteWorkflow", &raftoral__delete_workflow_request__descriptor, &raftoral__delete_workflow_response__descriptor },
+  { "SetLimit", &raftoral__set_limit_request__descriptor, &raftoral__set_limit_response__descriptor },
+  { "ListLimits", &raftoral__list_limits_request__descriptor, &raftoral__list_limits_response__descriptor },
 };
 const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   6,        /* CancelWorkflow */
@@ -9705,8 +10289,10 @@ const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   2,        /* DescribeWorkflow */
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
+  12,        /* ListLimits */
   3,        /* ListWorkflows */
   8,        /* QueryWorkflow */
+  11,        /* SetLimit */
   5,        /* SignalWorkflow */
   0,        /* StartWorkflow */
   4,        /* TerminateWorkflow */
@@ -9719,7 +10305,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  11,
+  13,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -9810,6 +10396,22 @@ void raftoral__workflow_service__delete_workflow(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__set_limit(ProtobufCService *service,
+                                           const Raftoral__SetLimitRequest *input,
+                                           Raftoral__SetLimitResponse_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__list_limits(ProtobufCService *service,
+                                             const Raftoral__ListLimitsRequest *input,
+                                             Raftoral__ListLimitsResponse_Closure closure,
+                                             void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)

@@ -655,6 +655,96 @@ void   temporal__api__common__v1__retry_policy__free_unpacked
   assert(message->base.descriptor == &temporal__api__common__v1__retry_policy__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__common__v1__execution__init
+                     (Temporal__Api__Common__V1__Execution         *message)
+{
+  static const Temporal__Api__Common__V1__Execution init_value = TEMPORAL__API__COMMON__V1__EXECUTION__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__execution__get_packed_size
+                     (const Temporal__Api__Common__V1__Execution *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__execution__pack
+                     (const Temporal__Api__Common__V1__Execution *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__execution__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Execution *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__Execution *
+       temporal__api__common__v1__execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__Execution *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__execution__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__execution__free_unpacked
+                     (Temporal__Api__Common__V1__Execution *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__common__v1__reset_options__init
+                     (Temporal__Api__Common__V1__ResetOptions         *message)
+{
+  static const Temporal__Api__Common__V1__ResetOptions init_value = TEMPORAL__API__COMMON__V1__RESET_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__reset_options__get_packed_size
+                     (const Temporal__Api__Common__V1__ResetOptions *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__reset_options__pack
+                     (const Temporal__Api__Common__V1__ResetOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__reset_options__pack_to_buffer
+                     (const Temporal__Api__Common__V1__ResetOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__ResetOptions *
+       temporal__api__common__v1__reset_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__ResetOptions *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__reset_options__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__reset_options__free_unpacked
+                     (Temporal__Api__Common__V1__ResetOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__reset_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__common__v1__priority__init
                      (Temporal__Api__Common__V1__Priority         *message)
 {
@@ -1583,6 +1673,187 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__retry_policy__descri
   temporal__api__common__v1__retry_policy__field_indices_by_name,
   1,  temporal__api__common__v1__retry_policy__number_ranges,
   (ProtobufCMessageInit) temporal__api__common__v1__retry_policy__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__execution__field_descriptors[3] =
+{
+  {
+    "type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Execution, type),
+    &temporal__api__enums__v1__execution_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "business_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Execution, business_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Execution, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__execution__field_indices_by_name[] = {
+  1,   /* field[1] = business_id */
+  2,   /* field[2] = run_id */
+  0,   /* field[0] = type */
+};
+static const ProtobufCIntRange temporal__api__common__v1__execution__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__execution__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Execution",
+  "Execution",
+  "Temporal__Api__Common__V1__Execution",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Execution),
+  3,
+  temporal__api__common__v1__execution__field_descriptors,
+  temporal__api__common__v1__execution__field_indices_by_name,
+  1,  temporal__api__common__v1__execution__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__reset_options__field_descriptors[7] =
+{
+  {
+    "first_workflow_task",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Common__V1__ResetOptions, target_case),
+    offsetof(Temporal__Api__Common__V1__ResetOptions, first_workflow_task),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_workflow_task",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Common__V1__ResetOptions, target_case),
+    offsetof(Temporal__Api__Common__V1__ResetOptions, last_workflow_task),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Temporal__Api__Common__V1__ResetOptions, target_case),
+    offsetof(Temporal__Api__Common__V1__ResetOptions, workflow_task_id),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "build_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Temporal__Api__Common__V1__ResetOptions, target_case),
+    offsetof(Temporal__Api__Common__V1__ResetOptions, build_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_reapply_type",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__ResetOptions, reset_reapply_type),
+    &temporal__api__enums__v1__reset_reapply_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "current_run_only",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__ResetOptions, current_run_only),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_reapply_exclude_types",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_ENUM,
+    offsetof(Temporal__Api__Common__V1__ResetOptions, n_reset_reapply_exclude_types),
+    offsetof(Temporal__Api__Common__V1__ResetOptions, reset_reapply_exclude_types),
+    &temporal__api__enums__v1__reset_reapply_exclude_type__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__reset_options__field_indices_by_name[] = {
+  3,   /* field[3] = build_id */
+  5,   /* field[5] = current_run_only */
+  0,   /* field[0] = first_workflow_task */
+  1,   /* field[1] = last_workflow_task */
+  6,   /* field[6] = reset_reapply_exclude_types */
+  4,   /* field[4] = reset_reapply_type */
+  2,   /* field[2] = workflow_task_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__reset_options__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 10, 4 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__reset_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.ResetOptions",
+  "ResetOptions",
+  "Temporal__Api__Common__V1__ResetOptions",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__ResetOptions),
+  7,
+  temporal__api__common__v1__reset_options__field_descriptors,
+  temporal__api__common__v1__reset_options__field_indices_by_name,
+  2,  temporal__api__common__v1__reset_options__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__reset_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__common__v1__priority__field_descriptors[3] =

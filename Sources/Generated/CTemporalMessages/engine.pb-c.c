@@ -469,6 +469,411 @@ void   raftoral__engine__namespace_record__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__queue_settings__init
+                     (Raftoral__Engine__QueueSettings         *message)
+{
+  static const Raftoral__Engine__QueueSettings init_value = RAFTORAL__ENGINE__QUEUE_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__queue_settings__get_packed_size
+                     (const Raftoral__Engine__QueueSettings *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__queue_settings__pack
+                     (const Raftoral__Engine__QueueSettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__queue_settings__pack_to_buffer
+                     (const Raftoral__Engine__QueueSettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__QueueSettings *
+       raftoral__engine__queue_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__QueueSettings *)
+     protobuf_c_message_unpack (&raftoral__engine__queue_settings__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__queue_settings__free_unpacked
+                     (Raftoral__Engine__QueueSettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__queue_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__configure_queue__init
+                     (Raftoral__Engine__ConfigureQueue         *message)
+{
+  static const Raftoral__Engine__ConfigureQueue init_value = RAFTORAL__ENGINE__CONFIGURE_QUEUE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__configure_queue__get_packed_size
+                     (const Raftoral__Engine__ConfigureQueue *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__configure_queue__pack
+                     (const Raftoral__Engine__ConfigureQueue *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__configure_queue__pack_to_buffer
+                     (const Raftoral__Engine__ConfigureQueue *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ConfigureQueue *
+       raftoral__engine__configure_queue__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ConfigureQueue *)
+     protobuf_c_message_unpack (&raftoral__engine__configure_queue__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__configure_queue__free_unpacked
+                     (Raftoral__Engine__ConfigureQueue *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__configure_queue__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__slot__init
+                     (Raftoral__Engine__Slot         *message)
+{
+  static const Raftoral__Engine__Slot init_value = RAFTORAL__ENGINE__SLOT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__slot__get_packed_size
+                     (const Raftoral__Engine__Slot *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__slot__pack
+                     (const Raftoral__Engine__Slot *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__slot__pack_to_buffer
+                     (const Raftoral__Engine__Slot *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Slot *
+       raftoral__engine__slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Slot *)
+     protobuf_c_message_unpack (&raftoral__engine__slot__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__slot__free_unpacked
+                     (Raftoral__Engine__Slot *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__admit_run__init
+                     (Raftoral__Engine__AdmitRun         *message)
+{
+  static const Raftoral__Engine__AdmitRun init_value = RAFTORAL__ENGINE__ADMIT_RUN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__admit_run__get_packed_size
+                     (const Raftoral__Engine__AdmitRun *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__admit_run__pack
+                     (const Raftoral__Engine__AdmitRun *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__admit_run__pack_to_buffer
+                     (const Raftoral__Engine__AdmitRun *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__AdmitRun *
+       raftoral__engine__admit_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__AdmitRun *)
+     protobuf_c_message_unpack (&raftoral__engine__admit_run__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__admit_run__free_unpacked
+                     (Raftoral__Engine__AdmitRun *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__admit_run__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__end_count__init
+                     (Raftoral__Engine__EndCount         *message)
+{
+  static const Raftoral__Engine__EndCount init_value = RAFTORAL__ENGINE__END_COUNT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__end_count__get_packed_size
+                     (const Raftoral__Engine__EndCount *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__end_count__pack
+                     (const Raftoral__Engine__EndCount *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__end_count__pack_to_buffer
+                     (const Raftoral__Engine__EndCount *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndCount *
+       raftoral__engine__end_count__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndCount *)
+     protobuf_c_message_unpack (&raftoral__engine__end_count__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__end_count__free_unpacked
+                     (Raftoral__Engine__EndCount *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__batch_job__init
+                     (Raftoral__Engine__BatchJob         *message)
+{
+  static const Raftoral__Engine__BatchJob init_value = RAFTORAL__ENGINE__BATCH_JOB__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_job__get_packed_size
+                     (const Raftoral__Engine__BatchJob *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_job__pack
+                     (const Raftoral__Engine__BatchJob *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_job__pack_to_buffer
+                     (const Raftoral__Engine__BatchJob *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchJob *
+       raftoral__engine__batch_job__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchJob *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_job__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_job__free_unpacked
+                     (Raftoral__Engine__BatchJob *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__start_batch__init
+                     (Raftoral__Engine__StartBatch         *message)
+{
+  static const Raftoral__Engine__StartBatch init_value = RAFTORAL__ENGINE__START_BATCH__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__start_batch__get_packed_size
+                     (const Raftoral__Engine__StartBatch *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__start_batch__pack
+                     (const Raftoral__Engine__StartBatch *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__start_batch__pack_to_buffer
+                     (const Raftoral__Engine__StartBatch *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StartBatch *
+       raftoral__engine__start_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StartBatch *)
+     protobuf_c_message_unpack (&raftoral__engine__start_batch__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__start_batch__free_unpacked
+                     (Raftoral__Engine__StartBatch *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__start_batch__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__batch_step__init
+                     (Raftoral__Engine__BatchStep         *message)
+{
+  static const Raftoral__Engine__BatchStep init_value = RAFTORAL__ENGINE__BATCH_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_step__get_packed_size
+                     (const Raftoral__Engine__BatchStep *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_step__pack
+                     (const Raftoral__Engine__BatchStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_step__pack_to_buffer
+                     (const Raftoral__Engine__BatchStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchStep *
+       raftoral__engine__batch_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchStep *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_step__free_unpacked
+                     (Raftoral__Engine__BatchStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__end_batch__init
+                     (Raftoral__Engine__EndBatch         *message)
+{
+  static const Raftoral__Engine__EndBatch init_value = RAFTORAL__ENGINE__END_BATCH__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__end_batch__get_packed_size
+                     (const Raftoral__Engine__EndBatch *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__end_batch__pack
+                     (const Raftoral__Engine__EndBatch *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__end_batch__pack_to_buffer
+                     (const Raftoral__Engine__EndBatch *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndBatch *
+       raftoral__engine__end_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndBatch *)
+     protobuf_c_message_unpack (&raftoral__engine__end_batch__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__end_batch__free_unpacked
+                     (Raftoral__Engine__EndBatch *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__end_batch__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__register_namespace__init
                      (Raftoral__Engine__RegisterNamespace         *message)
 {
@@ -2551,7 +2956,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[31] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[37] =
 {
   {
     "start",
@@ -2925,17 +3330,94 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "configure_queue",
+    40,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, configure_queue),
+    &raftoral__engine__configure_queue__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "admit",
+    41,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, admit),
+    &raftoral__engine__admit_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_count",
+    42,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_count),
+    &raftoral__engine__end_count__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_batch",
+    43,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, start_batch),
+    &raftoral__engine__start_batch__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "batch_step",
+    44,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, batch_step),
+    &raftoral__engine__batch_step__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_batch",
+    45,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_batch),
+    &raftoral__engine__end_batch__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
+  32,   /* field[32] = admit */
   21,   /* field[21] = adopt_functions */
   12,   /* field[12] = advance */
   25,   /* field[25] = announce_query */
+  35,   /* field[35] = batch_step */
   2,   /* field[2] = cancel */
   6,   /* field[6] = complete_workflow_task */
+  31,   /* field[31] = configure_queue */
   29,   /* field[29] = delete */
   28,   /* field[28] = delete_namespace */
   10,   /* field[10] = end_activity */
+  36,   /* field[36] = end_batch */
+  33,   /* field[33] = end_count */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
@@ -2953,16 +3435,18 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   1,   /* field[1] = signal */
   0,   /* field[0] = start */
   8,   /* field[8] = start_activity */
+  34,   /* field[34] = start_batch */
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 31 }
+  { 40, 31 },
+  { 0, 37 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -2972,10 +3456,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  31,
+  37,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  1,  raftoral__engine__execution_command__number_ranges,
+  2,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3698,7 +4182,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[11] =
 {
   {
     "number",
@@ -3820,6 +4304,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "queues",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_queues),
+    offsetof(Raftoral__Engine__NamespaceRecord, queues),
+    &raftoral__engine__queue_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   6,   /* field[6] = data */
@@ -3830,13 +4326,14 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   1,   /* field[1] = name */
   0,   /* field[0] = number */
   5,   /* field[5] = owner_email */
+  10,   /* field[10] = queues */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
 };
 static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -3846,11 +4343,782 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  10,
+  11,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
   1,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__queue_settings__field_descriptors[6] =
+{
+  {
+    "kind",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, kind),
+    &raftoral__engine__queue_kind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, config),
+    &temporal__api__taskqueue__v1__task_queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_limit",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, key_limit),
+    &temporal__api__taskqueue__v1__concurrency_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attribute",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, attribute),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "counting_index",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__QueueSettings, counting_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__queue_settings__field_indices_by_name[] = {
+  4,   /* field[4] = attribute */
+  2,   /* field[2] = config */
+  5,   /* field[5] = counting_index */
+  3,   /* field[3] = key_limit */
+  0,   /* field[0] = kind */
+  1,   /* field[1] = name */
+};
+static const ProtobufCIntRange raftoral__engine__queue_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.QueueSettings",
+  "QueueSettings",
+  "Raftoral__Engine__QueueSettings",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__QueueSettings),
+  6,
+  raftoral__engine__queue_settings__field_descriptors,
+  raftoral__engine__queue_settings__field_indices_by_name,
+  1,  raftoral__engine__queue_settings__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__queue_settings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__configure_queue__field_descriptors[4] =
+{
+  {
+    "kind",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfigureQueue, kind),
+    &raftoral__engine__queue_kind__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfigureQueue, request),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key_limit",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfigureQueue, key_limit),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attribute",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ConfigureQueue, attribute),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__configure_queue__field_indices_by_name[] = {
+  3,   /* field[3] = attribute */
+  2,   /* field[2] = key_limit */
+  0,   /* field[0] = kind */
+  1,   /* field[1] = request */
+};
+static const ProtobufCIntRange raftoral__engine__configure_queue__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ConfigureQueue",
+  "ConfigureQueue",
+  "Raftoral__Engine__ConfigureQueue",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ConfigureQueue),
+  4,
+  raftoral__engine__configure_queue__field_descriptors,
+  raftoral__engine__configure_queue__field_indices_by_name,
+  1,  raftoral__engine__configure_queue__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__configure_queue__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__slot__field_descriptors[3] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Slot, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Slot, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "waiting_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Slot, waiting_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__slot__field_indices_by_name[] = {
+  1,   /* field[1] = key */
+  0,   /* field[0] = queue */
+  2,   /* field[2] = waiting_milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__slot__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Slot",
+  "Slot",
+  "Raftoral__Engine__Slot",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Slot),
+  3,
+  raftoral__engine__slot__field_descriptors,
+  raftoral__engine__slot__field_indices_by_name,
+  1,  raftoral__engine__slot__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__slot__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__admit_run__field_descriptors[2] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdmitRun, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "only_counts",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__AdmitRun, only_counts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__admit_run__field_indices_by_name[] = {
+  1,   /* field[1] = only_counts */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__admit_run__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.AdmitRun",
+  "AdmitRun",
+  "Raftoral__Engine__AdmitRun",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__AdmitRun),
+  2,
+  raftoral__engine__admit_run__field_descriptors,
+  raftoral__engine__admit_run__field_indices_by_name,
+  1,  raftoral__engine__admit_run__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__admit_run__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__end_count__field_descriptors[2] =
+{
+  {
+    "type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndCount, type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "counting_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndCount, counting_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__end_count__field_indices_by_name[] = {
+  1,   /* field[1] = counting_index */
+  0,   /* field[0] = type */
+};
+static const ProtobufCIntRange raftoral__engine__end_count__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndCount",
+  "EndCount",
+  "Raftoral__Engine__EndCount",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndCount),
+  2,
+  raftoral__engine__end_count__field_descriptors,
+  raftoral__engine__end_count__field_indices_by_name,
+  1,  raftoral__engine__end_count__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__end_count__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[12] =
+{
+  {
+    "number",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, namespace_),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, request),
+    &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fingerprint",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, fingerprint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, state),
+    &temporal__api__enums__v1__batch_operation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, started_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closed_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, closed_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, total_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "completed_count",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, completed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_count",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, failed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, position),
+    &raftoral__engine__list_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
+  6,   /* field[6] = closed_milliseconds */
+  8,   /* field[8] = completed_count */
+  9,   /* field[9] = failed_count */
+  3,   /* field[3] = fingerprint */
+  1,   /* field[1] = namespace */
+  0,   /* field[0] = number */
+  10,   /* field[10] = position */
+  11,   /* field[11] = problem */
+  2,   /* field[2] = request */
+  5,   /* field[5] = started_milliseconds */
+  4,   /* field[4] = state */
+  7,   /* field[7] = total_count */
+};
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 12 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchJob",
+  "BatchJob",
+  "Raftoral__Engine__BatchJob",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchJob),
+  12,
+  raftoral__engine__batch_job__field_descriptors,
+  raftoral__engine__batch_job__field_indices_by_name,
+  1,  raftoral__engine__batch_job__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_job__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[4] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, request),
+    &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, total_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, position),
+    &raftoral__engine__list_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fingerprint",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, fingerprint),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
+  3,   /* field[3] = fingerprint */
+  2,   /* field[2] = position */
+  0,   /* field[0] = request */
+  1,   /* field[1] = total_count */
+};
+static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StartBatch",
+  "StartBatch",
+  "Raftoral__Engine__StartBatch",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StartBatch),
+  4,
+  raftoral__engine__start_batch__field_descriptors,
+  raftoral__engine__start_batch__field_indices_by_name,
+  1,  raftoral__engine__start_batch__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__start_batch__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descriptors[7] =
+{
+  {
+    "job",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, job),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "done_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, done_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "commands",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__Engine__BatchStep, n_commands),
+    offsetof(Raftoral__Engine__BatchStep, commands),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, position),
+    &raftoral__engine__list_position__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_wait",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, may_wait),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_step__field_indices_by_name[] = {
+  2,   /* field[2] = commands */
+  1,   /* field[1] = done_count */
+  5,   /* field[5] = first_run_id */
+  0,   /* field[0] = job */
+  6,   /* field[6] = may_wait */
+  3,   /* field[3] = position */
+  4,   /* field[4] = problem */
+};
+static const ProtobufCIntRange raftoral__engine__batch_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchStep",
+  "BatchStep",
+  "Raftoral__Engine__BatchStep",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchStep),
+  7,
+  raftoral__engine__batch_step__field_descriptors,
+  raftoral__engine__batch_step__field_indices_by_name,
+  1,  raftoral__engine__batch_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__end_batch__field_descriptors[2] =
+{
+  {
+    "job_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndBatch, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndBatch, problem),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__end_batch__field_indices_by_name[] = {
+  0,   /* field[0] = job_id */
+  1,   /* field[1] = problem */
+};
+static const ProtobufCIntRange raftoral__engine__end_batch__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndBatch",
+  "EndBatch",
+  "Raftoral__Engine__EndBatch",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndBatch),
+  2,
+  raftoral__engine__end_batch__field_descriptors,
+  raftoral__engine__end_batch__field_indices_by_name,
+  1,  raftoral__engine__end_batch__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__end_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__register_namespace__field_descriptors[1] =
@@ -5794,7 +7062,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[44] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[45] =
 {
   {
     "run_id",
@@ -6324,6 +7592,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slot",
+    47,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, slot),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -6363,6 +7643,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   0,   /* field[0] = run_id */
   32,   /* field[32] = signal_milliseconds */
   13,   /* field[13] = signal_request_ids */
+  44,   /* field[44] = slot */
   34,   /* field[34] = spoilt_task_count */
   3,   /* field[3] = started_milliseconds */
   2,   /* field[2] = status */
@@ -6375,7 +7656,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
 {
   { 1, 0 },
   { 41, 38 },
-  { 0, 44 }
+  { 0, 45 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -6385,7 +7666,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  44,
+  45,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   2,  raftoral__engine__execution_state__number_ranges,
@@ -6572,7 +7853,7 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_descriptors[5] =
 {
   {
     "run",
@@ -6622,17 +7903,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__parent_execution__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slots",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ParentExecution, n_slots),
+    offsetof(Raftoral__Engine__ParentExecution, slots),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__parent_execution__field_indices_by_name[] = {
   2,   /* field[2] = execution */
   1,   /* field[1] = initiated_event_id */
   3,   /* field[3] = root */
   0,   /* field[0] = run */
+  4,   /* field[4] = slots */
 };
 static const ProtobufCIntRange raftoral__engine__parent_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor =
 {
@@ -6642,7 +7936,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   "Raftoral__Engine__ParentExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ParentExecution),
-  4,
+  5,
   raftoral__engine__parent_execution__field_descriptors,
   raftoral__engine__parent_execution__field_indices_by_name,
   1,  raftoral__engine__parent_execution__number_ranges,
@@ -7307,7 +8601,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[21] =
 {
   {
     "scheduled_event_id",
@@ -7549,6 +8843,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "slot",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, slot),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -7568,6 +8874,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   16,   /* field[16] = reset */
   0,   /* field[0] = scheduled_event_id */
   3,   /* field[3] = scheduled_milliseconds */
+  20,   /* field[20] = slot */
   6,   /* field[6] = started_index */
   7,   /* field[7] = started_milliseconds */
   18,   /* field[18] = token_check */
@@ -7575,7 +8882,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
 static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 20 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -7585,7 +8892,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  20,
+  21,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
   1,  raftoral__engine__pending_activity__number_ranges,
@@ -7719,6 +9026,36 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor =
   1,  raftoral__engine__pending_timer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_timer__init,
   NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue raftoral__engine__queue_kind__enum_values_by_number[3] =
+{
+  { "QUEUE_KIND_WORKFLOW", "RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW", 0 },
+  { "QUEUE_KIND_ACTIVITY", "RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_ACTIVITY", 1 },
+  { "QUEUE_KIND_ADMISSION", "RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_ADMISSION", 3 },
+};
+static const ProtobufCIntRange raftoral__engine__queue_kind__value_ranges[] = {
+{0, 0},{3, 2},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__queue_kind__enum_values_by_name[3] =
+{
+  { "QUEUE_KIND_ACTIVITY", 1 },
+  { "QUEUE_KIND_ADMISSION", 2 },
+  { "QUEUE_KIND_WORKFLOW", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__queue_kind__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.QueueKind",
+  "QueueKind",
+  "Raftoral__Engine__QueueKind",
+  "raftoral.engine",
+  3,
+  raftoral__engine__queue_kind__enum_values_by_number,
+  3,
+  raftoral__engine__queue_kind__enum_values_by_name,
+  2,
+  raftoral__engine__queue_kind__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__activity_outcome__enum_values_by_number[3] =
 {

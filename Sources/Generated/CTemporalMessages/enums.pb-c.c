@@ -715,6 +715,138 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__update_admitted_event_or
   temporal__api__enums__v1__update_admitted_event_origin__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_state__enum_values_by_number[4] =
+{
+  { "BATCH_OPERATION_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED", 0 },
+  { "BATCH_OPERATION_STATE_RUNNING", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_RUNNING", 1 },
+  { "BATCH_OPERATION_STATE_COMPLETED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_COMPLETED", 2 },
+  { "BATCH_OPERATION_STATE_FAILED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_FAILED", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__batch_operation_state__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_state__enum_values_by_name[4] =
+{
+  { "BATCH_OPERATION_STATE_COMPLETED", 2 },
+  { "BATCH_OPERATION_STATE_FAILED", 3 },
+  { "BATCH_OPERATION_STATE_RUNNING", 1 },
+  { "BATCH_OPERATION_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.BatchOperationState",
+  "BatchOperationState",
+  "Temporal__Api__Enums__V1__BatchOperationState",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__batch_operation_state__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__batch_operation_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__batch_operation_state__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__enum_values_by_number[9] =
+{
+  { "BATCH_OPERATION_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
+  { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 7 },
+  { "BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", 8 },
+  { "BATCH_OPERATION_TYPE_RESET_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_RESET_ACTIVITY", 9 },
+  { "BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", 13 },
+  { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 14 },
+  { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 15 },
+  { "BATCH_OPERATION_TYPE_DELETE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_DELETE_WORKFLOW", 16 },
+  { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_RESET_WORKFLOW", 17 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__batch_operation_type__value_ranges[] = {
+{0, 0},{7, 1},{13, 4},{0, 9}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_type__enum_values_by_name[9] =
+{
+  { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 5 },
+  { "BATCH_OPERATION_TYPE_DELETE_WORKFLOW", 7 },
+  { "BATCH_OPERATION_TYPE_RESET_ACTIVITY", 3 },
+  { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", 8 },
+  { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 6 },
+  { "BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", 4 },
+  { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 1 },
+  { "BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
+  { "BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_type__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.BatchOperationType",
+  "BatchOperationType",
+  "Temporal__Api__Enums__V1__BatchOperationType",
+  "temporal.api.enums.v1",
+  9,
+  temporal__api__enums__v1__batch_operation_type__enum_values_by_number,
+  9,
+  temporal__api__enums__v1__batch_operation_type__enum_values_by_name,
+  3,
+  temporal__api__enums__v1__batch_operation_type__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__execution_type__enum_values_by_number[2] =
+{
+  { "EXECUTION_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_UNSPECIFIED", 0 },
+  { "EXECUTION_TYPE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_WORKFLOW", 1 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__execution_type__value_ranges[] = {
+{0, 0},{0, 2}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__execution_type__enum_values_by_name[2] =
+{
+  { "EXECUTION_TYPE_UNSPECIFIED", 0 },
+  { "EXECUTION_TYPE_WORKFLOW", 1 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__execution_type__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ExecutionType",
+  "ExecutionType",
+  "Temporal__Api__Enums__V1__ExecutionType",
+  "temporal.api.enums.v1",
+  2,
+  temporal__api__enums__v1__execution_type__enum_values_by_number,
+  2,
+  temporal__api__enums__v1__execution_type__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__execution_type__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__reset_type__enum_values_by_number[3] =
+{
+  { "RESET_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__RESET_TYPE__RESET_TYPE_UNSPECIFIED", 0 },
+  { "RESET_TYPE_FIRST_WORKFLOW_TASK", "TEMPORAL__API__ENUMS__V1__RESET_TYPE__RESET_TYPE_FIRST_WORKFLOW_TASK", 1 },
+  { "RESET_TYPE_LAST_WORKFLOW_TASK", "TEMPORAL__API__ENUMS__V1__RESET_TYPE__RESET_TYPE_LAST_WORKFLOW_TASK", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__reset_type__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__reset_type__enum_values_by_name[3] =
+{
+  { "RESET_TYPE_FIRST_WORKFLOW_TASK", 1 },
+  { "RESET_TYPE_LAST_WORKFLOW_TASK", 2 },
+  { "RESET_TYPE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__reset_type__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ResetType",
+  "ResetType",
+  "Temporal__Api__Enums__V1__ResetType",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__reset_type__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__reset_type__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__reset_type__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
 static const ProtobufCEnumValue temporal__api__enums__v1__reset_reapply_type__enum_values_by_number[4] =
 {
   { "RESET_REAPPLY_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED", 0 },

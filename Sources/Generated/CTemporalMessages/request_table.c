@@ -2,8 +2,17 @@
 #include "request_check.h"
 
 static const raftoral_message_type google_protobuf_DoubleValue;
+static const raftoral_message_type google_protobuf_Empty;
 static const raftoral_message_type google_protobuf_FieldMask;
 static const raftoral_message_type activity_ActivityOptions;
+static const raftoral_message_type batch_BatchOperationCancellation;
+static const raftoral_message_type batch_BatchOperationDeletion;
+static const raftoral_message_type batch_BatchOperationReset;
+static const raftoral_message_type batch_BatchOperationResetActivities;
+static const raftoral_message_type batch_BatchOperationSignal;
+static const raftoral_message_type batch_BatchOperationTermination;
+static const raftoral_message_type batch_BatchOperationUnpauseActivities;
+static const raftoral_message_type batch_BatchOperationUpdateActivityOptions;
 static const raftoral_message_type command_CancelTimerCommandAttributes;
 static const raftoral_message_type command_CancelWorkflowExecutionCommandAttributes;
 static const raftoral_message_type command_Command;
@@ -42,6 +51,7 @@ static const raftoral_message_type common_Payload_ExternalPayloadDetails;
 static const raftoral_message_type common_Payload_MetadataEntry;
 static const raftoral_message_type common_Payloads;
 static const raftoral_message_type common_Priority;
+static const raftoral_message_type common_ResetOptions;
 static const raftoral_message_type common_RetryPolicy;
 static const raftoral_message_type common_SearchAttributes;
 static const raftoral_message_type common_SearchAttributes_IndexedFieldsEntry;
@@ -93,7 +103,9 @@ static const raftoral_message_type sdk_WorkflowTaskCompletedMetadata;
 static const raftoral_message_type session_MultiSessionOptions;
 static const raftoral_message_type session_SingleSessionOptions;
 static const raftoral_message_type session_WorkerSessionOptions;
+static const raftoral_message_type taskqueue_ConcurrencyLimit;
 static const raftoral_message_type taskqueue_PollerPoolInfo;
+static const raftoral_message_type taskqueue_RateLimit;
 static const raftoral_message_type taskqueue_StickyExecutionAttributes;
 static const raftoral_message_type taskqueue_TaskQueue;
 static const raftoral_message_type taskqueue_TaskQueueMetadata;
@@ -125,6 +137,7 @@ static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
+static const raftoral_message_type workflowservice_DescribeBatchOperationRequest;
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest;
 static const raftoral_message_type workflowservice_DescribeWorkerRequest;
@@ -136,9 +149,11 @@ static const raftoral_message_type workflowservice_GetSearchAttributesRequest;
 static const raftoral_message_type workflowservice_GetSystemInfoRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest;
+static const raftoral_message_type workflowservice_ListBatchOperationsRequest;
 static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListNamespacesRequest;
 static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_ListTaskQueuePartitionsRequest;
 static const raftoral_message_type workflowservice_ListWorkersRequest;
 static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_PauseActivityExecutionRequest;
@@ -173,20 +188,31 @@ static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest
 static const raftoral_message_type workflowservice_ShutdownWorkerRequest;
 static const raftoral_message_type workflowservice_SignalWithStartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest;
+static const raftoral_message_type workflowservice_StartBatchOperationRequest;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest_Capabilities;
+static const raftoral_message_type workflowservice_StopBatchOperationRequest;
 static const raftoral_message_type workflowservice_TerminateWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityRequest;
 static const raftoral_message_type workflowservice_UpdateActivityExecutionOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateActivityOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateNamespaceRequest;
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest;
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate;
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate;
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry;
 static const raftoral_message_type workflowservice_UpdateWorkflowExecutionRequest;
 
 static const raftoral_field_rule google_protobuf_DoubleValue_fields[2] = {
     [1] = {.name = "value", .form = RAFTORAL_FORM_FIXED64, .limit = UINT32_MAX},
 };
 static const raftoral_message_type google_protobuf_DoubleValue = {"google.protobuf.DoubleValue", google_protobuf_DoubleValue_fields, 2};
+
+static const raftoral_field_rule google_protobuf_Empty_fields[1] = {
+    {0},
+};
+static const raftoral_message_type google_protobuf_Empty = {"google.protobuf.Empty", google_protobuf_Empty_fields, 1};
 
 static const raftoral_field_rule google_protobuf_FieldMask_fields[2] = {
     [1] = {.name = "paths", .form = RAFTORAL_FORM_TEXT, .limit = 1000, .is_repeated = true, .count_max = 100},
@@ -204,6 +230,71 @@ static const raftoral_field_rule activity_ActivityOptions_fields[9] = {
     [8] = {.name = "start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = 0, .missing_feature = "start delay of activities"},
 };
 static const raftoral_message_type activity_ActivityOptions = {"temporal.api.activity.v1.ActivityOptions", activity_ActivityOptions_fields, 9};
+
+static const raftoral_field_rule batch_BatchOperationCancellation_fields[2] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationCancellation = {"temporal.api.batch.v1.BatchOperationCancellation", batch_BatchOperationCancellation_fields, 2};
+
+static const raftoral_field_rule batch_BatchOperationDeletion_fields[2] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationDeletion = {"temporal.api.batch.v1.BatchOperationDeletion", batch_BatchOperationDeletion_fields, 2};
+
+static const raftoral_field_rule batch_BatchOperationReset_fields[6] = {
+    [1] = {.name = "reset_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "reset_reapply_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_ResetOptions},
+    [5] = {.name = "post_reset_operations", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "operations after a reset"},
+};
+static const raftoral_message_type batch_BatchOperationReset = {"temporal.api.batch.v1.BatchOperationReset", batch_BatchOperationReset_fields, 6};
+
+static const raftoral_field_rule batch_BatchOperationResetActivities_fields[9] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "type", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "match_all", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "reset_attempts", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "reset_heartbeat", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [6] = {.name = "keep_paused", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [7] = {.name = "jitter", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [8] = {.name = "restore_original_options", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type batch_BatchOperationResetActivities = {"temporal.api.batch.v1.BatchOperationResetActivities", batch_BatchOperationResetActivities_fields, 9};
+
+static const raftoral_field_rule batch_BatchOperationSignal_fields[5] = {
+    [1] = {.name = "signal", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
+    [3] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationSignal = {"temporal.api.batch.v1.BatchOperationSignal", batch_BatchOperationSignal_fields, 5};
+
+static const raftoral_field_rule batch_BatchOperationTermination_fields[3] = {
+    [1] = {.name = "details", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationTermination = {"temporal.api.batch.v1.BatchOperationTermination", batch_BatchOperationTermination_fields, 3};
+
+static const raftoral_field_rule batch_BatchOperationUnpauseActivities_fields[7] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "type", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "match_all", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "reset_attempts", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "reset_heartbeat", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [6] = {.name = "jitter", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+};
+static const raftoral_message_type batch_BatchOperationUnpauseActivities = {"temporal.api.batch.v1.BatchOperationUnpauseActivities", batch_BatchOperationUnpauseActivities_fields, 7};
+
+static const raftoral_field_rule batch_BatchOperationUpdateActivityOptions_fields[7] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "type", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "match_all", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "activity_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &activity_ActivityOptions},
+    [5] = {.name = "update_mask", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_FieldMask},
+    [6] = {.name = "restore_original", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type batch_BatchOperationUpdateActivityOptions = {"temporal.api.batch.v1.BatchOperationUpdateActivityOptions", batch_BatchOperationUpdateActivityOptions_fields, 7};
 
 static const raftoral_field_rule command_CancelTimerCommandAttributes_fields[2] = {
     [1] = {.name = "timer_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -505,6 +596,17 @@ static const raftoral_field_rule common_Priority_fields[4] = {
     [3] = {.name = "fairness_weight", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
 };
 static const raftoral_message_type common_Priority = {"temporal.api.common.v1.Priority", common_Priority_fields, 4};
+
+static const raftoral_field_rule common_ResetOptions_fields[13] = {
+    [1] = {.name = "first_workflow_task", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_Empty},
+    [2] = {.name = "last_workflow_task", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_Empty},
+    [3] = {.name = "workflow_task_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [10] = {.name = "reset_reapply_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [11] = {.name = "current_run_only", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [12] = {.name = "reset_reapply_exclude_types", .form = RAFTORAL_FORM_VARINTS, .limit = UINT32_MAX, .is_repeated = true},
+};
+static const raftoral_message_type common_ResetOptions = {"temporal.api.common.v1.ResetOptions", common_ResetOptions_fields, 13};
 
 static const raftoral_field_rule common_RetryPolicy_fields[6] = {
     [1] = {.name = "initial_interval", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
@@ -850,10 +952,20 @@ static const raftoral_field_rule session_WorkerSessionOptions_fields[3] = {
 };
 static const raftoral_message_type session_WorkerSessionOptions = {"temporal.api.session.v1.WorkerSessionOptions", session_WorkerSessionOptions_fields, 3};
 
+static const raftoral_field_rule taskqueue_ConcurrencyLimit_fields[2] = {
+    [1] = {.name = "concurrent_tasks", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type taskqueue_ConcurrencyLimit = {"temporal.api.taskqueue.v1.ConcurrencyLimit", taskqueue_ConcurrencyLimit_fields, 2};
+
 static const raftoral_field_rule taskqueue_PollerPoolInfo_fields[2] = {
     [1] = {.name = "target_pollers", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type taskqueue_PollerPoolInfo = {"temporal.api.taskqueue.v1.PollerPoolInfo", taskqueue_PollerPoolInfo_fields, 2};
+
+static const raftoral_field_rule taskqueue_RateLimit_fields[2] = {
+    [1] = {.name = "requests_per_second", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
+};
+static const raftoral_message_type taskqueue_RateLimit = {"temporal.api.taskqueue.v1.RateLimit", taskqueue_RateLimit_fields, 2};
 
 static const raftoral_field_rule taskqueue_StickyExecutionAttributes_fields[3] = {
     [1] = {.name = "worker_task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
@@ -1088,6 +1200,12 @@ static const raftoral_field_rule workflowservice_DeprecateNamespaceRequest_field
 };
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest = {"temporal.api.workflowservice.v1.DeprecateNamespaceRequest", workflowservice_DeprecateNamespaceRequest_fields, 3};
 
+static const raftoral_field_rule workflowservice_DescribeBatchOperationRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "job_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DescribeBatchOperationRequest = {"temporal.api.workflowservice.v1.DescribeBatchOperationRequest", workflowservice_DescribeBatchOperationRequest_fields, 3};
+
 static const raftoral_field_rule workflowservice_DescribeNamespaceRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1169,6 +1287,13 @@ static const raftoral_field_rule workflowservice_GetWorkflowExecutionHistoryReve
 };
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest = {"temporal.api.workflowservice.v1.GetWorkflowExecutionHistoryReverseRequest", workflowservice_GetWorkflowExecutionHistoryReverseRequest_fields, 5};
 
+static const raftoral_field_rule workflowservice_ListBatchOperationsRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListBatchOperationsRequest = {"temporal.api.workflowservice.v1.ListBatchOperationsRequest", workflowservice_ListBatchOperationsRequest_fields, 4};
+
 static const raftoral_field_rule workflowservice_ListClosedWorkflowExecutionsRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "maximum_page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -1196,6 +1321,12 @@ static const raftoral_field_rule workflowservice_ListOpenWorkflowExecutionsReque
     [6] = {.name = "type_filter", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &filter_WorkflowTypeFilter},
 };
 static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest", workflowservice_ListOpenWorkflowExecutionsRequest_fields, 7};
+
+static const raftoral_field_rule workflowservice_ListTaskQueuePartitionsRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
+};
+static const raftoral_message_type workflowservice_ListTaskQueuePartitionsRequest = {"temporal.api.workflowservice.v1.ListTaskQueuePartitionsRequest", workflowservice_ListTaskQueuePartitionsRequest_fields, 3};
 
 static const raftoral_field_rule workflowservice_ListWorkersRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1601,6 +1732,32 @@ static const raftoral_field_rule workflowservice_SignalWorkflowExecutionRequest_
 };
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.SignalWorkflowExecutionRequest", workflowservice_SignalWorkflowExecutionRequest_fields, 11};
 
+static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fields[26] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "visibility_query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [3] = {.name = "job_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "executions", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution, .is_repeated = true},
+    [6] = {.name = "max_operations_per_second", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
+    [10] = {.name = "termination_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationTermination},
+    [11] = {.name = "signal_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationSignal},
+    [12] = {.name = "cancellation_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationCancellation},
+    [13] = {.name = "deletion_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationDeletion},
+    [14] = {.name = "reset_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationReset},
+    [15] = {.name = "update_workflow_options_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [16] = {.name = "unpause_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUnpauseActivities},
+    [17] = {.name = "reset_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationResetActivities},
+    [18] = {.name = "update_activity_options_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUpdateActivityOptions},
+    [19] = {.name = "cancel_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [20] = {.name = "terminate_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [21] = {.name = "delete_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [22] = {.name = "target_executions", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Execution, .is_repeated = true},
+    [23] = {.name = "cancel_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [24] = {.name = "terminate_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+};
+static const raftoral_message_type workflowservice_StartBatchOperationRequest = {"temporal.api.workflowservice.v1.StartBatchOperationRequest", workflowservice_StartBatchOperationRequest_fields, 26};
+
 static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_fields[34] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1642,6 +1799,14 @@ static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_C
     [1] = {.name = "supports_workflow_heartbeat_notification", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest_Capabilities = {"temporal.api.workflowservice.v1.StartWorkflowExecutionRequest.Capabilities", workflowservice_StartWorkflowExecutionRequest_Capabilities_fields, 2};
+
+static const raftoral_field_rule workflowservice_StopBatchOperationRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "job_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_StopBatchOperationRequest = {"temporal.api.workflowservice.v1.StopBatchOperationRequest", workflowservice_StopBatchOperationRequest_fields, 5};
 
 static const raftoral_field_rule workflowservice_TerminateWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1718,6 +1883,37 @@ static const raftoral_field_rule workflowservice_UpdateNamespaceRequest_fields[8
 };
 static const raftoral_message_type workflowservice_UpdateNamespaceRequest = {"temporal.api.workflowservice.v1.UpdateNamespaceRequest", workflowservice_UpdateNamespaceRequest_fields, 8};
 
+static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_fields[10] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "task_queue_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "update_queue_rate_limit", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate},
+    [6] = {.name = "update_fairness_key_rate_limit_default", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate},
+    [7] = {.name = "set_fairness_weight_overrides", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry, .is_repeated = true},
+    [8] = {.name = "unset_fairness_weight_overrides", .form = RAFTORAL_FORM_TEXT, .limit = 1000, .is_repeated = true},
+    [9] = {.name = "update_queue_concurrency_limit", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate},
+};
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest = {"temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest", workflowservice_UpdateTaskQueueConfigRequest_fields, 10};
+
+static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate_fields[3] = {
+    [1] = {.name = "concurrency_limit", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_ConcurrencyLimit},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate = {"temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate", workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate_fields, 3};
+
+static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate_fields[3] = {
+    [1] = {.name = "rate_limit", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_RateLimit},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate = {"temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.RateLimitUpdate", workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate_fields, 3};
+
+static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 64},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry = {"temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.SetFairnessWeightOverridesEntry", workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry_fields, 3};
+
 static const raftoral_field_rule workflowservice_UpdateWorkflowExecutionRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "workflow_execution", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution},
@@ -1769,7 +1965,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", &workflowservice_DeprecateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", NULL, "batch jobs"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", &workflowservice_DescribeBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus"},
@@ -1794,7 +1990,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistoryReverse", &workflowservice_GetWorkflowExecutionHistoryReverseRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "archival"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", NULL, "batch jobs"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", &workflowservice_ListBatchOperationsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
@@ -1802,7 +1998,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", NULL, "schedules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", NULL, "schedules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions", NULL, "partitions of task queues"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions", &workflowservice_ListTaskQueuePartitionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkerDeployments", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkers", &workflowservice_ListWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions", &workflowservice_ListWorkflowExecutionsRequest, NULL},
@@ -1850,10 +2046,10 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWithStartWorkflowExecution", &workflowservice_SignalWithStartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", &workflowservice_SignalWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation", NULL, "batch jobs"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation", &workflowservice_StartBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution", &workflowservice_StartWorkflowExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation", NULL, "batch jobs"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation", &workflowservice_StopBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution", &workflowservice_TerminateWorkflowExecutionRequest, NULL},
@@ -1865,7 +2061,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions", &workflowservice_UpdateActivityOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", &workflowservice_UpdateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule", NULL, "schedules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig", NULL, "settings of task queues"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig", &workflowservice_UpdateTaskQueueConfigRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerBuildIdCompatibility", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerConfig", NULL, "remote configuration of workers"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionComputeConfig", NULL, "worker versioning"},

@@ -508,6 +508,57 @@ void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__taskqueue__v1__task_queue_partition_metadata__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_PARTITION_METADATA__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *
+       temporal__api__taskqueue__v1__task_queue_partition_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__task_queue_partition_metadata__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry init_value = TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__FAIRNESS_WEIGHT_OVERRIDES_ENTRY__INIT;
+  *message = init_value;
+}
 void   temporal__api__taskqueue__v1__task_queue_config__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig         *message)
 {
@@ -551,6 +602,231 @@ void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &temporal__api__taskqueue__v1__task_queue_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__rate_limit_config__init
+                     (Temporal__Api__Taskqueue__V1__RateLimitConfig         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__RateLimitConfig init_value = TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT_CONFIG__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__rate_limit_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__rate_limit_config__pack
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__rate_limit_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__RateLimitConfig *
+       temporal__api__taskqueue__v1__rate_limit_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__RateLimitConfig *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__rate_limit_config__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__rate_limit_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__rate_limit__init
+                     (Temporal__Api__Taskqueue__V1__RateLimit         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__RateLimit init_value = TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__rate_limit__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__RateLimit *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__rate_limit__pack
+                     (const Temporal__Api__Taskqueue__V1__RateLimit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__rate_limit__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__RateLimit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__RateLimit *
+       temporal__api__taskqueue__v1__rate_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__RateLimit *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__rate_limit__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__rate_limit__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__RateLimit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__rate_limit__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__concurrency_limit_config__init
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig init_value = TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT_CONFIG__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *
+       temporal__api__taskqueue__v1__concurrency_limit_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__concurrency_limit_config__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__concurrency_limit_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__concurrency_limit__init
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__ConcurrencyLimit init_value = TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit__pack
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__concurrency_limit__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__ConcurrencyLimit *
+       temporal__api__taskqueue__v1__concurrency_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__ConcurrencyLimit *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__concurrency_limit__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__concurrency_limit__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__concurrency_limit__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__taskqueue__v1__config_metadata__init
+                     (Temporal__Api__Taskqueue__V1__ConfigMetadata         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__ConfigMetadata init_value = TEMPORAL__API__TASKQUEUE__V1__CONFIG_METADATA__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__config_metadata__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__config_metadata__pack
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__config_metadata__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__ConfigMetadata *
+       temporal__api__taskqueue__v1__config_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__ConfigMetadata *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__config_metadata__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__config_metadata__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__config_metadata__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue__field_descriptors[3] =
@@ -1257,9 +1533,170 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versio
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_versioning_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define temporal__api__taskqueue__v1__task_queue_config__field_descriptors NULL
-#define temporal__api__taskqueue__v1__task_queue_config__field_indices_by_name NULL
-#define temporal__api__taskqueue__v1__task_queue_config__number_ranges NULL
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_partition_metadata__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "owner_host_name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata, owner_host_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_partition_metadata__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = owner_host_name */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_partition_metadata__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata",
+  "TaskQueuePartitionMetadata",
+  "Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata),
+  2,
+  temporal__api__taskqueue__v1__task_queue_partition_metadata__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_partition_metadata__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_partition_metadata__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_partition_metadata__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.TaskQueueConfig.FairnessWeightOverridesEntry",
+  "FairnessWeightOverridesEntry",
+  "Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry),
+  2,
+  temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__field_descriptors,
+  temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_config__field_descriptors[4] =
+{
+  {
+    "queue_rate_limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig, queue_rate_limit),
+    &temporal__api__taskqueue__v1__rate_limit_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_keys_rate_limit_default",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig, fairness_keys_rate_limit_default),
+    &temporal__api__taskqueue__v1__rate_limit_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_weight_overrides",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig, n_fairness_weight_overrides),
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig, fairness_weight_overrides),
+    &temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queue_concurrency_limit",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueConfig, queue_concurrency_limit),
+    &temporal__api__taskqueue__v1__concurrency_limit_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__task_queue_config__field_indices_by_name[] = {
+  1,   /* field[1] = fairness_keys_rate_limit_default */
+  2,   /* field[2] = fairness_weight_overrides */
+  3,   /* field[3] = queue_concurrency_limit */
+  0,   /* field[0] = queue_rate_limit */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_config__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
 const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -1268,10 +1705,252 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config
   "Temporal__Api__Taskqueue__V1__TaskQueueConfig",
   "temporal.api.taskqueue.v1",
   sizeof(Temporal__Api__Taskqueue__V1__TaskQueueConfig),
-  0,
+  4,
   temporal__api__taskqueue__v1__task_queue_config__field_descriptors,
   temporal__api__taskqueue__v1__task_queue_config__field_indices_by_name,
-  0,  temporal__api__taskqueue__v1__task_queue_config__number_ranges,
+  1,  temporal__api__taskqueue__v1__task_queue_config__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__rate_limit_config__field_descriptors[2] =
+{
+  {
+    "rate_limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__RateLimitConfig, rate_limit),
+    &temporal__api__taskqueue__v1__rate_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "metadata",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__RateLimitConfig, metadata),
+    &temporal__api__taskqueue__v1__config_metadata__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__rate_limit_config__field_indices_by_name[] = {
+  1,   /* field[1] = metadata */
+  0,   /* field[0] = rate_limit */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__rate_limit_config__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__rate_limit_config__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.RateLimitConfig",
+  "RateLimitConfig",
+  "Temporal__Api__Taskqueue__V1__RateLimitConfig",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__RateLimitConfig),
+  2,
+  temporal__api__taskqueue__v1__rate_limit_config__field_descriptors,
+  temporal__api__taskqueue__v1__rate_limit_config__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__rate_limit_config__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__rate_limit_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__rate_limit__field_descriptors[1] =
+{
+  {
+    "requests_per_second",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__RateLimit, requests_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__rate_limit__field_indices_by_name[] = {
+  0,   /* field[0] = requests_per_second */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__rate_limit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__rate_limit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.RateLimit",
+  "RateLimit",
+  "Temporal__Api__Taskqueue__V1__RateLimit",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__RateLimit),
+  1,
+  temporal__api__taskqueue__v1__rate_limit__field_descriptors,
+  temporal__api__taskqueue__v1__rate_limit__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__rate_limit__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__rate_limit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__concurrency_limit_config__field_descriptors[2] =
+{
+  {
+    "concurrency_limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig, concurrency_limit),
+    &temporal__api__taskqueue__v1__concurrency_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "metadata",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig, metadata),
+    &temporal__api__taskqueue__v1__config_metadata__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__concurrency_limit_config__field_indices_by_name[] = {
+  0,   /* field[0] = concurrency_limit */
+  1,   /* field[1] = metadata */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__concurrency_limit_config__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__concurrency_limit_config__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.ConcurrencyLimitConfig",
+  "ConcurrencyLimitConfig",
+  "Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig),
+  2,
+  temporal__api__taskqueue__v1__concurrency_limit_config__field_descriptors,
+  temporal__api__taskqueue__v1__concurrency_limit_config__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__concurrency_limit_config__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__concurrency_limit_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__concurrency_limit__field_descriptors[1] =
+{
+  {
+    "concurrent_tasks",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConcurrencyLimit, concurrent_tasks),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__concurrency_limit__field_indices_by_name[] = {
+  0,   /* field[0] = concurrent_tasks */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__concurrency_limit__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__concurrency_limit__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.ConcurrencyLimit",
+  "ConcurrencyLimit",
+  "Temporal__Api__Taskqueue__V1__ConcurrencyLimit",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__ConcurrencyLimit),
+  1,
+  temporal__api__taskqueue__v1__concurrency_limit__field_descriptors,
+  temporal__api__taskqueue__v1__concurrency_limit__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__concurrency_limit__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__concurrency_limit__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__config_metadata__field_descriptors[3] =
+{
+  {
+    "reason",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConfigMetadata, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConfigMetadata, update_identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_time",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__ConfigMetadata, update_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__config_metadata__field_indices_by_name[] = {
+  0,   /* field[0] = reason */
+  1,   /* field[1] = update_identity */
+  2,   /* field[2] = update_time */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__config_metadata__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__config_metadata__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.ConfigMetadata",
+  "ConfigMetadata",
+  "Temporal__Api__Taskqueue__V1__ConfigMetadata",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__ConfigMetadata),
+  3,
+  temporal__api__taskqueue__v1__config_metadata__field_descriptors,
+  temporal__api__taskqueue__v1__config_metadata__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__config_metadata__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__config_metadata__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -4135,6 +4135,564 @@ void   temporal__api__workflowservice__v1__execute_multi_operation_response__fre
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__RATE_LIMIT_UPDATE__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__CONCURRENCY_LIMIT_UPDATE__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__SET_FAIRNESS_WEIGHT_OVERRIDES_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *
+       temporal__api__workflowservice__v1__update_task_queue_config_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_response__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *
+       temporal__api__workflowservice__v1__update_task_queue_config_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__update_task_queue_config_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *
+       temporal__api__workflowservice__v1__list_task_queue_partitions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *
+       temporal__api__workflowservice__v1__list_task_queue_partitions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__start_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *
+       temporal__api__workflowservice__v1__start_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_batch_operation_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__start_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__start_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *
+       temporal__api__workflowservice__v1__start_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__start_batch_operation_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__start_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__stop_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *
+       temporal__api__workflowservice__v1__stop_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__stop_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__stop_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *
+       temporal__api__workflowservice__v1__stop_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__stop_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__describe_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *
+       temporal__api__workflowservice__v1__describe_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__describe_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__describe_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *
+       temporal__api__workflowservice__v1__describe_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__describe_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_batch_operations_request__init
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *
+       temporal__api__workflowservice__v1__list_batch_operations_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_batch_operations_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_batch_operations_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__list_batch_operations_response__init
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *
+       temporal__api__workflowservice__v1__list_batch_operations_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__list_batch_operations_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__list_batch_operations_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__reset_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest         *message)
 {
@@ -12634,6 +13192,1124 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__execute_mul
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__execute_multi_operation_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__field_descriptors[2] =
+{
+  {
+    "rate_limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate, rate_limit),
+    &temporal__api__taskqueue__v1__rate_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__field_indices_by_name[] = {
+  0,   /* field[0] = rate_limit */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.RateLimitUpdate",
+  "RateLimitUpdate",
+  "Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate),
+  2,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__field_descriptors,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__field_descriptors[2] =
+{
+  {
+    "concurrency_limit",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate, concurrency_limit),
+    &temporal__api__taskqueue__v1__concurrency_limit__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__field_indices_by_name[] = {
+  0,   /* field[0] = concurrency_limit */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate",
+  "ConcurrencyLimitUpdate",
+  "Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate),
+  2,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__field_descriptors,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.SetFairnessWeightOverridesEntry",
+  "SetFairnessWeightOverridesEntry",
+  "Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry),
+  2,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__field_descriptors,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__field_descriptors[9] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue_type",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, task_queue_type),
+    &temporal__api__enums__v1__task_queue_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_queue_rate_limit",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, update_queue_rate_limit),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_fairness_key_rate_limit_default",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, update_fairness_key_rate_limit_default),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set_fairness_weight_overrides",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, n_set_fairness_weight_overrides),
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, set_fairness_weight_overrides),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unset_fairness_weight_overrides",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, n_unset_fairness_weight_overrides),
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, unset_fairness_weight_overrides),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_queue_concurrency_limit",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest, update_queue_concurrency_limit),
+    &temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_task_queue_config_request__field_indices_by_name[] = {
+  1,   /* field[1] = identity */
+  0,   /* field[0] = namespace */
+  6,   /* field[6] = set_fairness_weight_overrides */
+  2,   /* field[2] = task_queue */
+  3,   /* field[3] = task_queue_type */
+  7,   /* field[7] = unset_fairness_weight_overrides */
+  5,   /* field[5] = update_fairness_key_rate_limit_default */
+  8,   /* field[8] = update_queue_concurrency_limit */
+  4,   /* field[4] = update_queue_rate_limit */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_task_queue_config_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest",
+  "UpdateTaskQueueConfigRequest",
+  "Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest),
+  9,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__field_descriptors,
+  temporal__api__workflowservice__v1__update_task_queue_config_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_task_queue_config_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_task_queue_config_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_task_queue_config_response__field_descriptors[1] =
+{
+  {
+    "config",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse, config),
+    &temporal__api__taskqueue__v1__task_queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__update_task_queue_config_response__field_indices_by_name[] = {
+  0,   /* field[0] = config */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__update_task_queue_config_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UpdateTaskQueueConfigResponse",
+  "UpdateTaskQueueConfigResponse",
+  "Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse),
+  1,
+  temporal__api__workflowservice__v1__update_task_queue_config_response__field_descriptors,
+  temporal__api__workflowservice__v1__update_task_queue_config_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__update_task_queue_config_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_task_queue_config_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest, task_queue),
+    &temporal__api__taskqueue__v1__task_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_task_queue_partitions_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = task_queue */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_task_queue_partitions_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListTaskQueuePartitionsRequest",
+  "ListTaskQueuePartitionsRequest",
+  "Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest),
+  2,
+  temporal__api__workflowservice__v1__list_task_queue_partitions_request__field_descriptors,
+  temporal__api__workflowservice__v1__list_task_queue_partitions_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_task_queue_partitions_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_task_queue_partitions_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_response__field_descriptors[2] =
+{
+  {
+    "activity_task_queue_partitions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse, n_activity_task_queue_partitions),
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse, activity_task_queue_partitions),
+    &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_queue_partitions",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse, n_workflow_task_queue_partitions),
+    offsetof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse, workflow_task_queue_partitions),
+    &temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_task_queue_partitions_response__field_indices_by_name[] = {
+  0,   /* field[0] = activity_task_queue_partitions */
+  1,   /* field[1] = workflow_task_queue_partitions */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_task_queue_partitions_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse",
+  "ListTaskQueuePartitionsResponse",
+  "Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse),
+  2,
+  temporal__api__workflowservice__v1__list_task_queue_partitions_response__field_descriptors,
+  temporal__api__workflowservice__v1__list_task_queue_partitions_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_task_queue_partitions_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_task_queue_partitions_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors[15] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "visibility_query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, visibility_query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "executions",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, n_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, executions),
+    &temporal__api__common__v1__workflow_execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_operations_per_second",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, max_operations_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "termination_operation",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, termination_operation),
+    &temporal__api__batch__v1__batch_operation_termination__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "signal_operation",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, signal_operation),
+    &temporal__api__batch__v1__batch_operation_signal__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancellation_operation",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, cancellation_operation),
+    &temporal__api__batch__v1__batch_operation_cancellation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletion_operation",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, deletion_operation),
+    &temporal__api__batch__v1__batch_operation_deletion__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_operation",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, reset_operation),
+    &temporal__api__batch__v1__batch_operation_reset__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unpause_activities_operation",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, unpause_activities_operation),
+    &temporal__api__batch__v1__batch_operation_unpause_activities__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_activities_operation",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, reset_activities_operation),
+    &temporal__api__batch__v1__batch_operation_reset_activities__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_activity_options_operation",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, update_activity_options_operation),
+    &temporal__api__batch__v1__batch_operation_update_activity_options__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "target_executions",
+    22,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, n_target_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, target_executions),
+    &temporal__api__common__v1__execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name[] = {
+  8,   /* field[8] = cancellation_operation */
+  9,   /* field[9] = deletion_operation */
+  4,   /* field[4] = executions */
+  2,   /* field[2] = job_id */
+  5,   /* field[5] = max_operations_per_second */
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = reason */
+  12,   /* field[12] = reset_activities_operation */
+  10,   /* field[10] = reset_operation */
+  7,   /* field[7] = signal_operation */
+  14,   /* field[14] = target_executions */
+  6,   /* field[6] = termination_operation */
+  11,   /* field[11] = unpause_activities_operation */
+  13,   /* field[13] = update_activity_options_operation */
+  1,   /* field[1] = visibility_query */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges[4 + 1] =
+{
+  { 1, 0 },
+  { 10, 6 },
+  { 16, 11 },
+  { 22, 14 },
+  { 0, 15 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.StartBatchOperationRequest",
+  "StartBatchOperationRequest",
+  "Temporal__Api__Workflowservice__V1__StartBatchOperationRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest),
+  15,
+  temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors,
+  temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name,
+  4,  temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_batch_operation_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__start_batch_operation_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__start_batch_operation_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__start_batch_operation_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.StartBatchOperationResponse",
+  "StartBatchOperationResponse",
+  "Temporal__Api__Workflowservice__V1__StartBatchOperationResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__StartBatchOperationResponse),
+  0,
+  temporal__api__workflowservice__v1__start_batch_operation_response__field_descriptors,
+  temporal__api__workflowservice__v1__start_batch_operation_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__start_batch_operation_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_batch_operation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__stop_batch_operation_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StopBatchOperationRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StopBatchOperationRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StopBatchOperationRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StopBatchOperationRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__stop_batch_operation_request__field_indices_by_name[] = {
+  3,   /* field[3] = identity */
+  1,   /* field[1] = job_id */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = reason */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__stop_batch_operation_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.StopBatchOperationRequest",
+  "StopBatchOperationRequest",
+  "Temporal__Api__Workflowservice__V1__StopBatchOperationRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__StopBatchOperationRequest),
+  4,
+  temporal__api__workflowservice__v1__stop_batch_operation_request__field_descriptors,
+  temporal__api__workflowservice__v1__stop_batch_operation_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__stop_batch_operation_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__stop_batch_operation_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__stop_batch_operation_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__stop_batch_operation_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__stop_batch_operation_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.StopBatchOperationResponse",
+  "StopBatchOperationResponse",
+  "Temporal__Api__Workflowservice__V1__StopBatchOperationResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__StopBatchOperationResponse),
+  0,
+  temporal__api__workflowservice__v1__stop_batch_operation_response__field_descriptors,
+  temporal__api__workflowservice__v1__stop_batch_operation_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__stop_batch_operation_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__stop_batch_operation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_batch_operation_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_batch_operation_request__field_indices_by_name[] = {
+  1,   /* field[1] = job_id */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_batch_operation_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeBatchOperationRequest",
+  "DescribeBatchOperationRequest",
+  "Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest),
+  2,
+  temporal__api__workflowservice__v1__describe_batch_operation_request__field_descriptors,
+  temporal__api__workflowservice__v1__describe_batch_operation_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_batch_operation_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_batch_operation_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_batch_operation_response__field_descriptors[12] =
+{
+  {
+    "operation_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, operation_type),
+    &temporal__api__enums__v1__batch_operation_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, state),
+    &temporal__api__enums__v1__batch_operation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, start_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "close_time",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, close_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_operation_count",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, total_operation_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "complete_operation_count",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, complete_operation_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure_operation_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, failure_operation_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "executions",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, n_executions),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse, executions),
+    &temporal__api__common__v1__execution__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__describe_batch_operation_response__field_indices_by_name[] = {
+  4,   /* field[4] = close_time */
+  6,   /* field[6] = complete_operation_count */
+  11,   /* field[11] = executions */
+  7,   /* field[7] = failure_operation_count */
+  8,   /* field[8] = identity */
+  1,   /* field[1] = job_id */
+  0,   /* field[0] = operation_type */
+  10,   /* field[10] = query */
+  9,   /* field[9] = reason */
+  3,   /* field[3] = start_time */
+  2,   /* field[2] = state */
+  5,   /* field[5] = total_operation_count */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_batch_operation_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 12 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.DescribeBatchOperationResponse",
+  "DescribeBatchOperationResponse",
+  "Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse),
+  12,
+  temporal__api__workflowservice__v1__describe_batch_operation_response__field_descriptors,
+  temporal__api__workflowservice__v1__describe_batch_operation_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__describe_batch_operation_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_batch_operation_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_batch_operations_request__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "page_size",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest, page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_batch_operations_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = next_page_token */
+  1,   /* field[1] = page_size */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_batch_operations_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_batch_operations_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListBatchOperationsRequest",
+  "ListBatchOperationsRequest",
+  "Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest),
+  3,
+  temporal__api__workflowservice__v1__list_batch_operations_request__field_descriptors,
+  temporal__api__workflowservice__v1__list_batch_operations_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_batch_operations_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_batch_operations_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_batch_operations_response__field_descriptors[2] =
+{
+  {
+    "operation_info",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse, n_operation_info),
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse, operation_info),
+    &temporal__api__batch__v1__batch_operation_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__list_batch_operations_response__field_indices_by_name[] = {
+  1,   /* field[1] = next_page_token */
+  0,   /* field[0] = operation_info */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__list_batch_operations_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_batch_operations_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.ListBatchOperationsResponse",
+  "ListBatchOperationsResponse",
+  "Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse),
+  2,
+  temporal__api__workflowservice__v1__list_batch_operations_response__field_descriptors,
+  temporal__api__workflowservice__v1__list_batch_operations_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__list_batch_operations_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_batch_operations_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_request__field_descriptors[8] =
 {
   {
@@ -14177,7 +15853,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[55] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[61] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -14220,6 +15896,12 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UpdateWorkflowExecution", &temporal__api__workflowservice__v1__update_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor },
   { "PollWorkflowExecutionUpdate", &temporal__api__workflowservice__v1__poll_workflow_execution_update_request__descriptor, &temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor },
   { "ExecuteMultiOperation", &temporal__api__workflowservice__v1__execute_multi_operation_request__descriptor, &temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor },
+  { "UpdateTaskQueueConfig", &temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor, &temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor },
+  { "ListTaskQueuePartitions", &temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor, &temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor },
+  { "StartBatchOperation", &temporal__api__workflowservice__v1__start_batch_operation_request__descriptor, &temporal__api__workflowservice__v1__start_batch_operation_response__descriptor },
+  { "StopBatchOperation", &temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor, &temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor },
+  { "DescribeBatchOperation", &temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor, &temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor },
+  { "ListBatchOperations", &temporal__api__workflowservice__v1__list_batch_operations_request__descriptor, &temporal__api__workflowservice__v1__list_batch_operations_response__descriptor },
   { "ResetWorkflowExecution", &temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor },
   { "PauseActivityExecution", &temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__pause_activity_execution_response__descriptor },
   { "UnpauseActivityExecution", &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor },
@@ -14236,10 +15918,11 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  46,        /* CountWorkers */
+  52,        /* CountWorkers */
   28,        /* CountWorkflowExecutions */
-  54,        /* DeleteWorkflowExecution */
-  53,        /* DeprecateNamespace */
+  60,        /* DeleteWorkflowExecution */
+  59,        /* DeprecateNamespace */
+  45,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
   37,        /* DescribeTaskQueue */
   34,        /* DescribeWorker */
@@ -14250,13 +15933,15 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
+  46,        /* ListBatchOperations */
   25,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
   24,        /* ListOpenWorkflowExecutions */
+  42,        /* ListTaskQueuePartitions */
   33,        /* ListWorkers */
   23,        /* ListWorkflowExecutions */
-  47,        /* PauseActivity */
-  42,        /* PauseActivityExecution */
+  53,        /* PauseActivity */
+  48,        /* PauseActivityExecution */
   11,        /* PollActivityTaskQueue */
   39,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
@@ -14264,12 +15949,12 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
   32,        /* RecordWorkerHeartbeat */
-  51,        /* RegisterNamespace */
+  57,        /* RegisterNamespace */
   20,        /* RequestCancelWorkflowExecution */
-  49,        /* ResetActivity */
-  44,        /* ResetActivityExecution */
+  55,        /* ResetActivity */
+  50,        /* ResetActivityExecution */
   30,        /* ResetStickyTaskQueue */
-  41,        /* ResetWorkflowExecution */
+  47,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
@@ -14283,13 +15968,16 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   31,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
+  43,        /* StartBatchOperation */
   4,        /* StartWorkflowExecution */
+  44,        /* StopBatchOperation */
   22,        /* TerminateWorkflowExecution */
-  48,        /* UnpauseActivity */
-  43,        /* UnpauseActivityExecution */
-  45,        /* UpdateActivityExecutionOptions */
-  50,        /* UpdateActivityOptions */
-  52,        /* UpdateNamespace */
+  54,        /* UnpauseActivity */
+  49,        /* UnpauseActivityExecution */
+  51,        /* UpdateActivityExecutionOptions */
+  56,        /* UpdateActivityOptions */
+  58,        /* UpdateNamespace */
+  41,        /* UpdateTaskQueueConfig */
   38         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
@@ -14299,7 +15987,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  55,
+  61,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -14631,13 +16319,61 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__update_task_queue_config(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_task_queue_partitions(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse_Closure closure,
+                                                                                      void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__start_batch_operation(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__StartBatchOperationResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(ProtobufCService *service,
+                                                                                const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
+                                                                                Temporal__Api__Workflowservice__V1__StopBatchOperationResponse_Closure closure,
+                                                                                void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_batch_operation(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_batch_operations(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
                                                                                     Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse_Closure closure,
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -14645,7 +16381,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -14653,7 +16389,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -14661,7 +16397,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -14669,7 +16405,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -14677,7 +16413,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -14685,7 +16421,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -14693,7 +16429,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -14701,7 +16437,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -14709,7 +16445,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -14717,7 +16453,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -14725,7 +16461,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -14733,7 +16469,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -14741,7 +16477,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

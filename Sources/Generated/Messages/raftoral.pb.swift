@@ -1888,6 +1888,226 @@ extension DeleteWorkflowResponse: ProtobufMessage {
     }
 }
 
+/// How many workflows of a type, or activities of a task queue, may run at once. It has one of these two names.
+public struct RunningLimit: WireMessage {
+    public var type: String
+    public var taskQueue: String
+    public var count: UInt32
+    /// With a type: the count is for each value of this search attribute.
+    public var attribute: String
+    /// With a task queue: the count is for each fairness key.
+    public var perKey: Bool
+
+    public init(type: String = "", taskQueue: String = "", count: UInt32 = 0, attribute: String = "", perKey: Bool = false) {
+        self.type = type
+        self.taskQueue = taskQueue
+        self.count = count
+        self.attribute = attribute
+        self.perKey = perKey
+    }
+}
+
+extension RunningLimit: ProtobufMessage {
+    public typealias Raw = Raftoral__RunningLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__running_limit__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunningLimit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__running_limit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.RunningLimit.workflow_type"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.RunningLimit.task_queue"),
+            count: raw.pointee.count,
+            attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.RunningLimit.attribute"),
+            perKey: raw.pointee.per_key != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_type = writer.text(self.type)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.count = self.count
+        raw.pointee.attribute = writer.text(self.attribute)
+        raw.pointee.per_key = self.perKey ? 1 : 0
+    }
+}
+
+public struct SetLimitRequest: WireMessage {
+    public var limit: RunningLimit
+    public var removes: Bool
+    /// Empty: default.
+    public var namespace: String
+
+    public init(limit: RunningLimit, removes: Bool = false, namespace: String = "") {
+        self.limit = limit
+        self.removes = removes
+        self.namespace = namespace
+    }
+}
+
+extension SetLimitRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SetLimitRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__set_limit_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SetLimitRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__set_limit_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            limit: try FieldReader.messageOrBlank(raw.pointee.limit),
+            removes: raw.pointee.removes != 0,
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetLimitRequest.namespace"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.limit = writer.present(self.limit)
+        raw.pointee.removes = self.removes ? 1 : 0
+        raw.pointee.namespace_ = writer.text(self.namespace)
+    }
+}
+
+public struct SetLimitResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension SetLimitResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SetLimitResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__set_limit_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SetLimitResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__set_limit_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+public struct ListLimitsRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+
+    public init(namespace: String = "") {
+        self.namespace = namespace
+    }
+}
+
+extension ListLimitsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ListLimitsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_limits_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListLimitsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_limits_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListLimitsRequest.namespace"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+    }
+}
+
+public struct ListLimitsResponse: WireMessage {
+    public var limits: [LimitUsage]
+
+    public init(limits: [LimitUsage] = []) {
+        self.limits = limits
+    }
+}
+
+extension ListLimitsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ListLimitsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__list_limits_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ListLimitsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__list_limits_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListLimitsResponse.limits") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_limits = self.limits.count
+        raw.pointee.limits = writer.list(self.limits) { element in writer.present(element) }
+    }
+}
+
+/// The counts are those of the whole type or task queue.
+public struct LimitUsage: WireMessage {
+    public var limit: RunningLimit
+    public var runningCount: UInt64
+    public var waitingCount: UInt64
+
+    public init(limit: RunningLimit, runningCount: UInt64 = 0, waitingCount: UInt64 = 0) {
+        self.limit = limit
+        self.runningCount = runningCount
+        self.waitingCount = waitingCount
+    }
+}
+
+extension LimitUsage: ProtobufMessage {
+    public typealias Raw = Raftoral__LimitUsage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__limit_usage__init(raw) }
+    public static var protobufName: StaticString { "raftoral.LimitUsage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__limit_usage__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            limit: try FieldReader.messageOrBlank(raw.pointee.limit),
+            runningCount: raw.pointee.running_count,
+            waitingCount: raw.pointee.waiting_count)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.limit = writer.present(self.limit)
+        raw.pointee.running_count = self.runningCount
+        raw.pointee.waiting_count = self.waitingCount
+    }
+}
+
 /// Sends a signal to a run, which keeps it until it waits for one of this name.
 public struct SignalWorkflowRequest: WireMessage {
     public var workflowID: String
@@ -3482,6 +3702,8 @@ public enum WorkflowServicePath {
     public static let query = "/raftoral.WorkflowService/QueryWorkflow"
     public static let update = "/raftoral.WorkflowService/UpdateWorkflow"
     public static let delete = "/raftoral.WorkflowService/DeleteWorkflow"
+    public static let setLimit = "/raftoral.WorkflowService/SetLimit"
+    public static let listLimits = "/raftoral.WorkflowService/ListLimits"
 }
 
 extension StartWorkflowRequest: MethodRequest {
@@ -3547,6 +3769,18 @@ extension UpdateWorkflowRequest: MethodRequest {
 extension DeleteWorkflowRequest: MethodRequest {
     package typealias Answer = DeleteWorkflowResponse
     package static var methodPath: String { WorkflowServicePath.delete }
+    package var requestedNamespace: String { namespace }
+}
+
+extension SetLimitRequest: MethodRequest {
+    package typealias Answer = SetLimitResponse
+    package static var methodPath: String { WorkflowServicePath.setLimit }
+    package var requestedNamespace: String { namespace }
+}
+
+extension ListLimitsRequest: MethodRequest {
+    package typealias Answer = ListLimitsResponse
+    package static var methodPath: String { WorkflowServicePath.listLimits }
     package var requestedNamespace: String { namespace }
 }
 

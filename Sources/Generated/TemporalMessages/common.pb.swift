@@ -521,6 +521,132 @@ extension Temporal.RetryPolicy: ProtobufMessage {
 }
 
 extension Temporal {
+    /// A workflow's run, or something else that has runs.
+    public struct Execution: ComparedByEncoding {
+        public var type: Temporal.ExecutionType
+        public var businessID: String
+        public var runID: String
+
+        public init(type: Temporal.ExecutionType = .unspecified, businessID: String = "", runID: String = "") {
+            self.type = type
+            self.businessID = businessID
+            self.runID = runID
+        }
+    }
+}
+
+extension Temporal.Execution: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__Execution
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__execution__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.Execution" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__execution__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: Temporal.ExecutionType(rawValue: Int32(truncatingIfNeeded: raw.pointee.type.rawValue)),
+            businessID: try FieldReader.text(raw.pointee.business_id, "temporal.api.common.v1.Execution.business_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Execution.run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.type = .init(rawValue: .init(truncatingIfNeeded: self.type.rawValue))
+        raw.pointee.business_id = writer.text(self.businessID)
+        raw.pointee.run_id = writer.text(self.runID)
+    }
+}
+
+extension Temporal {
+    public struct ResetOptions: ComparedByEncoding {
+        public var target: Target?
+        public var resetReapplyType: Temporal.ResetReapplyType
+        public var currentRunOnly: Bool
+        public var resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType]
+
+        public init(target: Target? = nil, resetReapplyType: Temporal.ResetReapplyType = .unspecified, currentRunOnly: Bool = false, resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType] = []) {
+            self.target = target
+            self.resetReapplyType = resetReapplyType
+            self.currentRunOnly = currentRunOnly
+            self.resetReapplyExcludeTypes = resetReapplyExcludeTypes
+        }
+    }
+}
+
+extension Temporal.ResetOptions {
+    public enum Target: Equatable, Sendable {
+        case firstWorkflowTask([UInt8])
+        case lastWorkflowTask([UInt8])
+        case workflowTaskID(Int64)
+        case buildID(String)
+    }
+}
+
+extension Temporal.ResetOptions: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__ResetOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__reset_options__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.ResetOptions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__reset_options__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            target: try Target.load(raw),
+            resetReapplyType: Temporal.ResetReapplyType(rawValue: Int32(truncatingIfNeeded: raw.pointee.reset_reapply_type.rawValue)),
+            currentRunOnly: raw.pointee.current_run_only != 0,
+            resetReapplyExcludeTypes: try FieldReader.list(raw.pointee.n_reset_reapply_exclude_types, raw.pointee.reset_reapply_exclude_types) { (element) throws(DecodingFailure) in Temporal.ResetReapplyExcludeType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.target?.store(in: raw, writer)
+        raw.pointee.reset_reapply_type = .init(rawValue: .init(truncatingIfNeeded: self.resetReapplyType.rawValue))
+        raw.pointee.current_run_only = self.currentRunOnly ? 1 : 0
+        raw.pointee.n_reset_reapply_exclude_types = self.resetReapplyExcludeTypes.count
+        raw.pointee.reset_reapply_exclude_types = writer.list(self.resetReapplyExcludeTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
+    }
+}
+
+extension Temporal.ResetOptions.Target {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.ResetOptions.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.target_case.rawValue {
+        case 1: .firstWorkflowTask(FieldReader.bytes(raw.pointee.first_workflow_task))
+        case 2: .lastWorkflowTask(FieldReader.bytes(raw.pointee.last_workflow_task))
+        case 3: .workflowTaskID(raw.pointee.workflow_task_id)
+        case 4: .buildID(try FieldReader.text(raw.pointee.build_id, "temporal.api.common.v1.ResetOptions.build_id"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.ResetOptions.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .firstWorkflowTask(let value):
+            raw.pointee.target_case.rawValue = 1
+            raw.pointee.first_workflow_task = writer.bytes(value)
+        case .lastWorkflowTask(let value):
+            raw.pointee.target_case.rawValue = 2
+            raw.pointee.last_workflow_task = writer.bytes(value)
+        case .workflowTaskID(let value):
+            raw.pointee.target_case.rawValue = 3
+            raw.pointee.workflow_task_id = value
+        case .buildID(let value):
+            raw.pointee.target_case.rawValue = 4
+            raw.pointee.build_id = writer.textEvenIfEmpty(value)
+        }
+    }
+}
+
+extension Temporal {
     public struct Priority: ComparedByEncoding {
         public var priorityKey: Int32
         public var fairnessKey: String

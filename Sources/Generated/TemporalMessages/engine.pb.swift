@@ -6,6 +6,34 @@ import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
+/// What waits in a queue. The numbers are those of the state store.
+public enum QueueKind: ProtobufEnum {
+    case workflow
+    case activity
+    /// Runs that wait for a limit; the queue has the name of their type.
+    case admission
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .workflow
+        case 1: self = .activity
+        case 3: self = .admission
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .workflow: 0
+        case .activity: 1
+        case .admission: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// How an attempt of an activity ended, as its worker says.
 public enum ActivityOutcome: ProtobufEnum {
     case completed
@@ -77,6 +105,18 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case delete(ExecutionCommand.Delete)
     /// Likewise.
     case park(ExecutionCommand.Park)
+    /// Likewise.
+    case configureQueue(ExecutionCommand.ConfigureQueue)
+    /// Likewise.
+    case admit(ExecutionCommand.Admit)
+    /// Likewise.
+    case endCount(ExecutionCommand.EndCount)
+    /// Likewise.
+    case startBatch(ExecutionCommand.StartBatch)
+    /// Likewise.
+    case batchStep(ExecutionCommand.BatchStep)
+    /// Likewise.
+    case endBatch(ExecutionCommand.EndBatch)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -125,6 +165,12 @@ extension ExecutionCommand: ProtobufMessage {
         case 29: self = .deleteNamespace(try FieldReader.present(raw.pointee.delete_namespace, "raftoral.engine.ExecutionCommand.delete_namespace"))
         case 30: self = .delete(try FieldReader.present(raw.pointee.delete_, "raftoral.engine.ExecutionCommand.delete"))
         case 31: self = .park(try FieldReader.present(raw.pointee.park, "raftoral.engine.ExecutionCommand.park"))
+        case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
+        case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
+        case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
+        case 43: self = .startBatch(try FieldReader.present(raw.pointee.start_batch, "raftoral.engine.ExecutionCommand.start_batch"))
+        case 44: self = .batchStep(try FieldReader.present(raw.pointee.batch_step, "raftoral.engine.ExecutionCommand.batch_step"))
+        case 45: self = .endBatch(try FieldReader.present(raw.pointee.end_batch, "raftoral.engine.ExecutionCommand.end_batch"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -224,6 +270,24 @@ extension ExecutionCommand: ProtobufMessage {
         case .park(let value):
             raw.pointee.command_case.rawValue = 31
             raw.pointee.park = writer.present(value)
+        case .configureQueue(let value):
+            raw.pointee.command_case.rawValue = 40
+            raw.pointee.configure_queue = writer.present(value)
+        case .admit(let value):
+            raw.pointee.command_case.rawValue = 41
+            raw.pointee.admit = writer.present(value)
+        case .endCount(let value):
+            raw.pointee.command_case.rawValue = 42
+            raw.pointee.end_count = writer.present(value)
+        case .startBatch(let value):
+            raw.pointee.command_case.rawValue = 43
+            raw.pointee.start_batch = writer.present(value)
+        case .batchStep(let value):
+            raw.pointee.command_case.rawValue = 44
+            raw.pointee.batch_step = writer.present(value)
+        case .endBatch(let value):
+            raw.pointee.command_case.rawValue = 45
+            raw.pointee.end_batch = writer.present(value)
         }
     }
 }
@@ -587,8 +651,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// Runs that ended before had expired when the retention was last changed.
     public var expiredMilliseconds: Int64
     public var searchAttributes: [String: Temporal.IndexedValueType]
+    /// In the order of their kinds and names.
+    public var queues: [QueueSettings]
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:]) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = []) {
         self.number = number
         self.name = name
         self.id = id
@@ -599,6 +665,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.retentionMilliseconds = retentionMilliseconds
         self.expiredMilliseconds = expiredMilliseconds
         self.searchAttributes = searchAttributes
+        self.queues = queues
     }
 }
 
@@ -626,7 +693,8 @@ extension NamespaceRecord: ProtobufMessage {
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.NamespaceRecord.data")) },
             retentionMilliseconds: raw.pointee.retention_milliseconds,
             expiredMilliseconds: raw.pointee.expired_milliseconds,
-            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) })
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) },
+            queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -642,6 +710,402 @@ extension NamespaceRecord: ProtobufMessage {
         raw.pointee.expired_milliseconds = self.expiredMilliseconds
         raw.pointee.n_search_attributes = self.searchAttributes.count
         raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__namespace_record__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
+        raw.pointee.n_queues = self.queues.count
+        raw.pointee.queues = writer.list(self.queues) { element in writer.present(element) }
+    }
+}
+
+/// What operators have set for a task queue, or for a type of workflows.
+public struct QueueSettings: ComparedByEncoding {
+    public var kind: QueueKind
+    public var name: String
+    public var config: Temporal.TaskQueueConfig
+    /// For each fairness key, or each value of the attribute.
+    public var keyLimit: Temporal.ConcurrencyLimit?
+    public var attribute: String
+    /// Not 0: the runs that began before this entry are being counted, and no other one begins.
+    public var countingIndex: LogIndex
+
+    public init(kind: QueueKind = .workflow, name: String = "", config: Temporal.TaskQueueConfig, keyLimit: Temporal.ConcurrencyLimit? = nil, attribute: String = "", countingIndex: LogIndex = 0) {
+        self.kind = kind
+        self.name = name
+        self.config = config
+        self.keyLimit = keyLimit
+        self.attribute = attribute
+        self.countingIndex = countingIndex
+    }
+}
+
+extension QueueSettings: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__QueueSettings
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__queue_settings__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.QueueSettings" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__queue_settings__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            kind: QueueKind(rawValue: Int32(truncatingIfNeeded: raw.pointee.kind.rawValue)),
+            name: try FieldReader.text(raw.pointee.name, "raftoral.engine.QueueSettings.name"),
+            config: try FieldReader.messageOrBlank(raw.pointee.config),
+            keyLimit: try FieldReader.message(raw.pointee.key_limit),
+            attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.QueueSettings.attribute"),
+            countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.QueueSettings.counting_index"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
+        raw.pointee.name = writer.text(self.name)
+        raw.pointee.config = writer.present(self.config)
+        raw.pointee.key_limit = writer.message(self.keyLimit)
+        raw.pointee.attribute = writer.text(self.attribute)
+        raw.pointee.counting_index = self.countingIndex.rawValue
+    }
+}
+
+extension ExecutionCommand {
+    public struct ConfigureQueue: Equatable, Sendable {
+        public var kind: QueueKind
+        public var request: Temporal.UpdateTaskQueueConfigRequest
+        public var keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate?
+        /// With `key_limit`.
+        public var attribute: String
+
+        public init(kind: QueueKind = .workflow, request: Temporal.UpdateTaskQueueConfigRequest, keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil, attribute: String = "") {
+            self.kind = kind
+            self.request = request
+            self.keyLimit = keyLimit
+            self.attribute = attribute
+        }
+    }
+}
+
+extension ExecutionCommand.ConfigureQueue: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ConfigureQueue
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__configure_queue__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            kind: QueueKind(rawValue: Int32(truncatingIfNeeded: raw.pointee.kind.rawValue)),
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            keyLimit: try FieldReader.message(raw.pointee.key_limit),
+            attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.ConfigureQueue.attribute"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
+        raw.pointee.request = writer.present(self.request)
+        raw.pointee.key_limit = writer.message(self.keyLimit)
+        raw.pointee.attribute = writer.text(self.attribute)
+    }
+}
+
+/// Where a run or an attempt of an activity counts for limits.
+public struct Slot: ComparedByEncoding {
+    /// The task queue of an activity, the type of a run.
+    public var queue: String
+    public var key: String
+    /// Not 0: the run waits for the slot since then.
+    public var waitingMilliseconds: Int64
+
+    public init(queue: String = "", key: String = "", waitingMilliseconds: Int64 = 0) {
+        self.queue = queue
+        self.key = key
+        self.waitingMilliseconds = waitingMilliseconds
+    }
+}
+
+extension Slot: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Slot
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__slot__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Slot" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__slot__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            queue: try FieldReader.text(raw.pointee.queue, "raftoral.engine.Slot.queue"),
+            key: try FieldReader.text(raw.pointee.key, "raftoral.engine.Slot.key"),
+            waitingMilliseconds: raw.pointee.waiting_milliseconds)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.queue = writer.text(self.queue)
+        raw.pointee.key = writer.text(self.key)
+        raw.pointee.waiting_milliseconds = self.waitingMilliseconds
+    }
+}
+
+extension ExecutionCommand {
+    /// Lets a run begin that waits for a limit.
+    public struct Admit: Equatable, Sendable {
+        public var run: LogIndex
+        /// Instead, the run is counted for a limit that was set after its start.
+        public var onlyCounts: Bool
+
+        public init(run: LogIndex = 0, onlyCounts: Bool = false) {
+            self.run = run
+            self.onlyCounts = onlyCounts
+        }
+    }
+}
+
+extension ExecutionCommand.Admit: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__AdmitRun
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__admit_run__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.AdmitRun.run"),
+            onlyCounts: raw.pointee.only_counts != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run = self.run.rawValue
+        raw.pointee.only_counts = self.onlyCounts ? 1 : 0
+    }
+}
+
+extension ExecutionCommand {
+    /// All runs of the type are counted.
+    public struct EndCount: Equatable, Sendable {
+        public var type: String
+        public var countingIndex: LogIndex
+
+        public init(type: String = "", countingIndex: LogIndex = 0) {
+            self.type = type
+            self.countingIndex = countingIndex
+        }
+    }
+}
+
+extension ExecutionCommand.EndCount: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__EndCount
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__end_count__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.type, "raftoral.engine.EndCount.type"),
+            countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.EndCount.counting_index"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.type = writer.text(self.type)
+        raw.pointee.counting_index = self.countingIndex.rawValue
+    }
+}
+
+public struct BatchJob: ComparedByEncoding {
+    /// The log entry that began it.
+    public var number: LogIndex
+    public var namespace: UInt32
+    /// Once it has ended, without payloads and lists.
+    public var request: Temporal.StartBatchOperationRequest
+    /// Of the whole request.
+    public var fingerprint: UInt64
+    public var state: Temporal.BatchOperationState
+    public var startedMilliseconds: Int64
+    public var closedMilliseconds: Int64
+    public var totalCount: Int64
+    public var completedCount: Int64
+    public var failedCount: Int64
+    /// With a filter: of the last run that it has acted on.
+    public var position: ListPosition?
+    /// Why it has ended early, or why it has last failed on a run.
+    public var problem: String
+
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "") {
+        self.number = number
+        self.namespace = namespace
+        self.request = request
+        self.fingerprint = fingerprint
+        self.state = state
+        self.startedMilliseconds = startedMilliseconds
+        self.closedMilliseconds = closedMilliseconds
+        self.totalCount = totalCount
+        self.completedCount = completedCount
+        self.failedCount = failedCount
+        self.position = position
+        self.problem = problem
+    }
+}
+
+extension BatchJob: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__BatchJob
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_job__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.BatchJob" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__batch_job__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            number: try FieldReader.identifier(raw.pointee.number, "raftoral.engine.BatchJob.number"),
+            namespace: raw.pointee.namespace_,
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            fingerprint: raw.pointee.fingerprint,
+            state: Temporal.BatchOperationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            startedMilliseconds: raw.pointee.started_milliseconds,
+            closedMilliseconds: raw.pointee.closed_milliseconds,
+            totalCount: raw.pointee.total_count,
+            completedCount: raw.pointee.completed_count,
+            failedCount: raw.pointee.failed_count,
+            position: try FieldReader.message(raw.pointee.position),
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.number = self.number.rawValue
+        raw.pointee.namespace_ = self.namespace
+        raw.pointee.request = writer.present(self.request)
+        raw.pointee.fingerprint = self.fingerprint
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.started_milliseconds = self.startedMilliseconds
+        raw.pointee.closed_milliseconds = self.closedMilliseconds
+        raw.pointee.total_count = self.totalCount
+        raw.pointee.completed_count = self.completedCount
+        raw.pointee.failed_count = self.failedCount
+        raw.pointee.position = writer.message(self.position)
+        raw.pointee.problem = writer.text(self.problem)
+    }
+}
+
+extension ExecutionCommand {
+    public struct StartBatch: Equatable, Sendable {
+        public var request: Temporal.StartBatchOperationRequest
+        public var totalCount: Int64
+        /// With a filter: before the first run.
+        public var position: ListPosition?
+        /// Of the request.
+        public var fingerprint: UInt64
+
+        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0) {
+            self.request = request
+            self.totalCount = totalCount
+            self.position = position
+            self.fingerprint = fingerprint
+        }
+    }
+}
+
+extension ExecutionCommand.StartBatch: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__StartBatch
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__start_batch__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            totalCount: raw.pointee.total_count,
+            position: try FieldReader.message(raw.pointee.position),
+            fingerprint: raw.pointee.fingerprint)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+        raw.pointee.total_count = self.totalCount
+        raw.pointee.position = writer.message(self.position)
+        raw.pointee.fingerprint = self.fingerprint
+    }
+}
+
+extension ExecutionCommand {
+    /// What a batch job does to one run. It has no effect unless it is the job's next step.
+    public struct BatchStep: Equatable, Sendable {
+        public var job: LogIndex
+        /// Of the steps before it.
+        public var doneCount: Int64
+        /// ExecutionCommand, all for the same run.
+        public var commands: [[UInt8]]
+        public var position: ListPosition?
+        /// Without commands: why the job fails on this run.
+        public var problem: String
+        /// The newest run of the workflow has to be of this chain.
+        public var firstRunID: String
+        /// A run that cannot take the commands just now makes the job try again.
+        public var mayWait: Bool
+
+        public init(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false) {
+            self.job = job
+            self.doneCount = doneCount
+            self.commands = commands
+            self.position = position
+            self.problem = problem
+            self.firstRunID = firstRunID
+            self.mayWait = mayWait
+        }
+    }
+}
+
+extension ExecutionCommand.BatchStep: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__BatchStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_step__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            job: try FieldReader.identifier(raw.pointee.job, "raftoral.engine.BatchStep.job"),
+            doneCount: raw.pointee.done_count,
+            commands: try FieldReader.list(raw.pointee.n_commands, raw.pointee.commands) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            position: try FieldReader.message(raw.pointee.position),
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchStep.problem"),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.BatchStep.first_run_id"),
+            mayWait: raw.pointee.may_wait != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.job = self.job.rawValue
+        raw.pointee.done_count = self.doneCount
+        raw.pointee.n_commands = self.commands.count
+        raw.pointee.commands = writer.list(self.commands) { element in writer.bytes(element) }
+        raw.pointee.position = writer.message(self.position)
+        raw.pointee.problem = writer.text(self.problem)
+        raw.pointee.first_run_id = writer.text(self.firstRunID)
+        raw.pointee.may_wait = self.mayWait ? 1 : 0
+    }
+}
+
+extension ExecutionCommand {
+    public struct EndBatch: Equatable, Sendable {
+        public var jobID: String
+        /// Empty: it has acted on all runs.
+        public var problem: String
+
+        public init(jobID: String = "", problem: String = "") {
+            self.jobID = jobID
+            self.problem = problem
+        }
+    }
+}
+
+extension ExecutionCommand.EndBatch: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__EndBatch
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__end_batch__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.engine.EndBatch.job_id"),
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.EndBatch.problem"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.job_id = writer.text(self.jobID)
+        raw.pointee.problem = writer.text(self.problem)
     }
 }
 
@@ -1775,8 +2239,10 @@ public struct ExecutionState: ComparedByEncoding {
     public var namespace: UInt32
     /// The run goes once it has delivered its messages.
     public var isDeleted: Bool
+    /// None: no limit applies to it.
+    public var slot: Slot?
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -1821,6 +2287,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.resetRunID = resetRunID
         self.namespace = namespace
         self.isDeleted = isDeleted
+        self.slot = slot
     }
 }
 
@@ -1882,7 +2349,8 @@ extension ExecutionState: ProtobufMessage {
             resetPoints: try FieldReader.list(raw.pointee.n_reset_points, raw.pointee.reset_points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.reset_points") },
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"),
             namespace: raw.pointee.namespace_,
-            isDeleted: raw.pointee.deleted != 0)
+            isDeleted: raw.pointee.deleted != 0,
+            slot: try FieldReader.message(raw.pointee.slot))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1941,6 +2409,7 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.reset_run_id = writer.text(self.resetRunID)
         raw.pointee.namespace_ = self.namespace
         raw.pointee.deleted = self.isDeleted ? 1 : 0
+        raw.pointee.slot = writer.message(self.slot)
     }
 }
 
@@ -2051,12 +2520,15 @@ public struct ParentExecution: ComparedByEncoding {
     public var initiatedEventID: Int64
     public var execution: Temporal.WorkflowExecution
     public var root: Temporal.WorkflowExecution?
+    /// That it and its nearest ancestors hold.
+    public var slots: [Slot]
 
-    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil) {
+    public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = []) {
         self.run = run
         self.initiatedEventID = initiatedEventID
         self.execution = execution
         self.root = root
+        self.slots = slots
     }
 }
 
@@ -2078,7 +2550,8 @@ extension ParentExecution: ProtobufMessage {
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ParentExecution.run"),
             initiatedEventID: raw.pointee.initiated_event_id,
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
-            root: try FieldReader.message(raw.pointee.root))
+            root: try FieldReader.message(raw.pointee.root),
+            slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2086,6 +2559,8 @@ extension ParentExecution: ProtobufMessage {
         raw.pointee.initiated_event_id = self.initiatedEventID
         raw.pointee.execution = writer.present(self.execution)
         raw.pointee.root = writer.message(self.root)
+        raw.pointee.n_slots = self.slots.count
+        raw.pointee.slots = writer.list(self.slots) { element in writer.present(element) }
     }
 }
 
@@ -2481,8 +2956,10 @@ public struct PendingActivity: ComparedByEncoding {
     public var tokenCheck: UInt64
     /// Of the names and lists in `attributes`; 0 below protocol level 7.
     public var optionByteCount: Int64
+    /// Of the attempt that is under way.
+    public var slot: Slot?
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0) {
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil) {
         self.scheduledEventID = scheduledEventID
         self.attributes = attributes
         self.attempt = attempt
@@ -2503,6 +2980,7 @@ public struct PendingActivity: ComparedByEncoding {
         self.clearsHeartbeat = clearsHeartbeat
         self.tokenCheck = tokenCheck
         self.optionByteCount = optionByteCount
+        self.slot = slot
     }
 }
 
@@ -2540,7 +3018,8 @@ extension PendingActivity: ProtobufMessage {
             isReset: raw.pointee.reset != 0,
             clearsHeartbeat: raw.pointee.clears_heartbeat != 0,
             tokenCheck: raw.pointee.token_check,
-            optionByteCount: raw.pointee.option_byte_count)
+            optionByteCount: raw.pointee.option_byte_count,
+            slot: try FieldReader.message(raw.pointee.slot))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2564,6 +3043,7 @@ extension PendingActivity: ProtobufMessage {
         raw.pointee.clears_heartbeat = self.clearsHeartbeat ? 1 : 0
         raw.pointee.token_check = self.tokenCheck
         raw.pointee.option_byte_count = self.optionByteCount
+        raw.pointee.slot = writer.message(self.slot)
     }
 }
 

@@ -814,6 +814,136 @@ extension Temporal {
 }
 
 extension Temporal {
+    public enum BatchOperationState: ProtobufEnum {
+        case unspecified
+        case running
+        case completed
+        case failed
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .running
+            case 2: self = .completed
+            case 3: self = .failed
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .running: 1
+            case .completed: 2
+            case .failed: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum BatchOperationType: ProtobufEnum {
+        case unspecified
+        case unpauseActivity
+        case updateActivityOptions
+        case resetActivity
+        case terminateWorkflow
+        case cancelWorkflow
+        case signalWorkflow
+        case deleteWorkflow
+        case resetWorkflow
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 7: self = .unpauseActivity
+            case 8: self = .updateActivityOptions
+            case 9: self = .resetActivity
+            case 13: self = .terminateWorkflow
+            case 14: self = .cancelWorkflow
+            case 15: self = .signalWorkflow
+            case 16: self = .deleteWorkflow
+            case 17: self = .resetWorkflow
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .unpauseActivity: 7
+            case .updateActivityOptions: 8
+            case .resetActivity: 9
+            case .terminateWorkflow: 13
+            case .cancelWorkflow: 14
+            case .signalWorkflow: 15
+            case .deleteWorkflow: 16
+            case .resetWorkflow: 17
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ExecutionType: ProtobufEnum {
+        case unspecified
+        case workflow
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .workflow
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .workflow: 1
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ResetType: ProtobufEnum {
+        case unspecified
+        case firstWorkflowTask
+        case lastWorkflowTask
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .firstWorkflowTask
+            case 2: self = .lastWorkflowTask
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .firstWorkflowTask: 1
+            case .lastWorkflowTask: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
     public enum ResetReapplyType: ProtobufEnum {
         case unspecified
         case signal

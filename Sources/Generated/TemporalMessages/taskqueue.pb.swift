@@ -445,8 +445,54 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct TaskQueuePartitionMetadata: ComparedByEncoding {
+        public var key: String
+        public var ownerHostName: String
+
+        public init(key: String = "", ownerHostName: String = "") {
+            self.key = key
+            self.ownerHostName = ownerHostName
+        }
+    }
+}
+
+extension Temporal.TaskQueuePartitionMetadata: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__task_queue_partition_metadata__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__task_queue_partition_metadata__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            key: try FieldReader.text(raw.pointee.key, "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata.key"),
+            ownerHostName: try FieldReader.text(raw.pointee.owner_host_name, "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata.owner_host_name"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.key = writer.text(self.key)
+        raw.pointee.owner_host_name = writer.text(self.ownerHostName)
+    }
+}
+
+extension Temporal {
     public struct TaskQueueConfig: ComparedByEncoding {
-        public init() {
+        public var queueRateLimit: Temporal.RateLimitConfig?
+        public var fairnessKeysRateLimitDefault: Temporal.RateLimitConfig?
+        public var fairnessWeightOverrides: [String: Float]
+        public var queueConcurrencyLimit: Temporal.ConcurrencyLimitConfig?
+
+        public init(queueRateLimit: Temporal.RateLimitConfig? = nil, fairnessKeysRateLimitDefault: Temporal.RateLimitConfig? = nil, fairnessWeightOverrides: [String: Float] = [:], queueConcurrencyLimit: Temporal.ConcurrencyLimitConfig? = nil) {
+            self.queueRateLimit = queueRateLimit
+            self.fairnessKeysRateLimitDefault = fairnessKeysRateLimitDefault
+            self.fairnessWeightOverrides = fairnessWeightOverrides
+            self.queueConcurrencyLimit = queueConcurrencyLimit
         }
     }
 }
@@ -465,9 +511,199 @@ extension Temporal.TaskQueueConfig: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode(self) }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            queueRateLimit: try FieldReader.message(raw.pointee.queue_rate_limit),
+            fairnessKeysRateLimitDefault: try FieldReader.message(raw.pointee.fairness_keys_rate_limit_default),
+            fairnessWeightOverrides: try FieldReader.map(raw.pointee.n_fairness_weight_overrides, raw.pointee.fairness_weight_overrides) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.taskqueue.v1.TaskQueueConfig.fairness_weight_overrides"), entry.pointee.value) },
+            queueConcurrencyLimit: try FieldReader.message(raw.pointee.queue_concurrency_limit))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.queue_rate_limit = writer.message(self.queueRateLimit)
+        raw.pointee.fairness_keys_rate_limit_default = writer.message(self.fairnessKeysRateLimitDefault)
+        raw.pointee.n_fairness_weight_overrides = self.fairnessWeightOverrides.count
+        raw.pointee.fairness_weight_overrides = writer.map(self.fairnessWeightOverrides, FieldWriter.precedes) { (entry, key, value) in temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = value }
+        raw.pointee.queue_concurrency_limit = writer.message(self.queueConcurrencyLimit)
+    }
+}
+
+extension Temporal {
+    public struct RateLimitConfig: ComparedByEncoding {
+        public var rateLimit: Temporal.RateLimit?
+        public var metadata: Temporal.ConfigMetadata?
+
+        public init(rateLimit: Temporal.RateLimit? = nil, metadata: Temporal.ConfigMetadata? = nil) {
+            self.rateLimit = rateLimit
+            self.metadata = metadata
+        }
+    }
+}
+
+extension Temporal.RateLimitConfig: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__RateLimitConfig
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__rate_limit_config__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.RateLimitConfig" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__rate_limit_config__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rateLimit: try FieldReader.message(raw.pointee.rate_limit),
+            metadata: try FieldReader.message(raw.pointee.metadata))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.rate_limit = writer.message(self.rateLimit)
+        raw.pointee.metadata = writer.message(self.metadata)
+    }
+}
+
+extension Temporal {
+    public struct RateLimit: ComparedByEncoding {
+        public var requestsPerSecond: Float
+
+        public init(requestsPerSecond: Float = 0) {
+            self.requestsPerSecond = requestsPerSecond
+        }
+    }
+}
+
+extension Temporal.RateLimit: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__RateLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__rate_limit__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.RateLimit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__rate_limit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestsPerSecond: raw.pointee.requests_per_second)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requests_per_second = self.requestsPerSecond
+    }
+}
+
+extension Temporal {
+    public struct ConcurrencyLimitConfig: ComparedByEncoding {
+        public var concurrencyLimit: Temporal.ConcurrencyLimit?
+        public var metadata: Temporal.ConfigMetadata?
+
+        public init(concurrencyLimit: Temporal.ConcurrencyLimit? = nil, metadata: Temporal.ConfigMetadata? = nil) {
+            self.concurrencyLimit = concurrencyLimit
+            self.metadata = metadata
+        }
+    }
+}
+
+extension Temporal.ConcurrencyLimitConfig: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__concurrency_limit_config__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.ConcurrencyLimitConfig" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__concurrency_limit_config__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            concurrencyLimit: try FieldReader.message(raw.pointee.concurrency_limit),
+            metadata: try FieldReader.message(raw.pointee.metadata))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.concurrency_limit = writer.message(self.concurrencyLimit)
+        raw.pointee.metadata = writer.message(self.metadata)
+    }
+}
+
+extension Temporal {
+    public struct ConcurrencyLimit: ComparedByEncoding {
+        public var concurrentTasks: Int32
+
+        public init(concurrentTasks: Int32 = 0) {
+            self.concurrentTasks = concurrentTasks
+        }
+    }
+}
+
+extension Temporal.ConcurrencyLimit: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__ConcurrencyLimit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__concurrency_limit__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.ConcurrencyLimit" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__concurrency_limit__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            concurrentTasks: raw.pointee.concurrent_tasks)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.concurrent_tasks = self.concurrentTasks
+    }
+}
+
+extension Temporal {
+    public struct ConfigMetadata: ComparedByEncoding {
+        public var reason: String
+        public var updateIdentity: String
+        public var updateTime: Temporal.Timestamp?
+
+        public init(reason: String = "", updateIdentity: String = "", updateTime: Temporal.Timestamp? = nil) {
+            self.reason = reason
+            self.updateIdentity = updateIdentity
+            self.updateTime = updateTime
+        }
+    }
+}
+
+extension Temporal.ConfigMetadata: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__ConfigMetadata
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__config_metadata__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.ConfigMetadata" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__config_metadata__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.taskqueue.v1.ConfigMetadata.reason"),
+            updateIdentity: try FieldReader.text(raw.pointee.update_identity, "temporal.api.taskqueue.v1.ConfigMetadata.update_identity"),
+            updateTime: try FieldReader.message(raw.pointee.update_time))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.update_identity = writer.text(self.updateIdentity)
+        raw.pointee.update_time = writer.message(self.updateTime)
     }
 }

@@ -4379,6 +4379,654 @@ extension Temporal.ExecuteMultiOperationResponse.Response.Response {
 }
 
 extension Temporal {
+    public struct UpdateTaskQueueConfigRequest: ComparedByEncoding {
+        public var namespace: String
+        public var identity: String
+        public var taskQueue: String
+        public var taskQueueType: Temporal.TaskQueueType
+        public var updateQueueRateLimit: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate?
+        public var updateFairnessKeyRateLimitDefault: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate?
+        public var setFairnessWeightOverrides: [String: Float]
+        public var unsetFairnessWeightOverrides: [String]
+        public var updateQueueConcurrencyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate?
+
+        public init(namespace: String = "", identity: String = "", taskQueue: String = "", taskQueueType: Temporal.TaskQueueType = .unspecified, updateQueueRateLimit: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate? = nil, updateFairnessKeyRateLimitDefault: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate? = nil, setFairnessWeightOverrides: [String: Float] = [:], unsetFairnessWeightOverrides: [String] = [], updateQueueConcurrencyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil) {
+            self.namespace = namespace
+            self.identity = identity
+            self.taskQueue = taskQueue
+            self.taskQueueType = taskQueueType
+            self.updateQueueRateLimit = updateQueueRateLimit
+            self.updateFairnessKeyRateLimitDefault = updateFairnessKeyRateLimitDefault
+            self.setFairnessWeightOverrides = setFairnessWeightOverrides
+            self.unsetFairnessWeightOverrides = unsetFairnessWeightOverrides
+            self.updateQueueConcurrencyLimit = updateQueueConcurrencyLimit
+        }
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_task_queue_config_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__update_task_queue_config_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.namespace"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.identity"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.task_queue"),
+            taskQueueType: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.task_queue_type.rawValue)),
+            updateQueueRateLimit: try FieldReader.message(raw.pointee.update_queue_rate_limit),
+            updateFairnessKeyRateLimitDefault: try FieldReader.message(raw.pointee.update_fairness_key_rate_limit_default),
+            setFairnessWeightOverrides: try FieldReader.map(raw.pointee.n_set_fairness_weight_overrides, raw.pointee.set_fairness_weight_overrides) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.set_fairness_weight_overrides"), entry.pointee.value) },
+            unsetFairnessWeightOverrides: try FieldReader.list(raw.pointee.n_unset_fairness_weight_overrides, raw.pointee.unset_fairness_weight_overrides) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.unset_fairness_weight_overrides") },
+            updateQueueConcurrencyLimit: try FieldReader.message(raw.pointee.update_queue_concurrency_limit))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.task_queue_type = .init(rawValue: .init(truncatingIfNeeded: self.taskQueueType.rawValue))
+        raw.pointee.update_queue_rate_limit = writer.message(self.updateQueueRateLimit)
+        raw.pointee.update_fairness_key_rate_limit_default = writer.message(self.updateFairnessKeyRateLimitDefault)
+        raw.pointee.n_set_fairness_weight_overrides = self.setFairnessWeightOverrides.count
+        raw.pointee.set_fairness_weight_overrides = writer.map(self.setFairnessWeightOverrides, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = value }
+        raw.pointee.n_unset_fairness_weight_overrides = self.unsetFairnessWeightOverrides.count
+        raw.pointee.unset_fairness_weight_overrides = writer.list(self.unsetFairnessWeightOverrides) { element in writer.textEvenIfEmpty(element) }
+        raw.pointee.update_queue_concurrency_limit = writer.message(self.updateQueueConcurrencyLimit)
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest {
+    public struct RateLimitUpdate: Equatable, Sendable {
+        public var rateLimit: Temporal.RateLimit?
+        public var reason: String
+
+        public init(rateLimit: Temporal.RateLimit? = nil, reason: String = "") {
+            self.rateLimit = rateLimit
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            rateLimit: try FieldReader.message(raw.pointee.rate_limit),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.RateLimitUpdate.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.rate_limit = writer.message(self.rateLimit)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest {
+    public struct ConcurrencyLimitUpdate: Equatable, Sendable {
+        public var concurrencyLimit: Temporal.ConcurrencyLimit?
+        public var reason: String
+
+        public init(concurrencyLimit: Temporal.ConcurrencyLimit? = nil, reason: String = "") {
+            self.concurrencyLimit = concurrencyLimit
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            concurrencyLimit: try FieldReader.message(raw.pointee.concurrency_limit),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.concurrency_limit = writer.message(self.concurrencyLimit)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct UpdateTaskQueueConfigResponse: ComparedByEncoding {
+        public var config: Temporal.TaskQueueConfig?
+
+        public init(config: Temporal.TaskQueueConfig? = nil) {
+            self.config = config
+        }
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__update_task_queue_config_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UpdateTaskQueueConfigResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__update_task_queue_config_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            config: try FieldReader.message(raw.pointee.config))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.config = writer.message(self.config)
+    }
+}
+
+extension Temporal {
+    public struct ListTaskQueuePartitionsRequest: ComparedByEncoding {
+        public var namespace: String
+        public var taskQueue: Temporal.TaskQueue?
+
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil) {
+            self.namespace = namespace
+            self.taskQueue = taskQueue
+        }
+    }
+}
+
+extension Temporal.ListTaskQueuePartitionsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_task_queue_partitions_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListTaskQueuePartitionsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_task_queue_partitions_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ListTaskQueuePartitionsRequest.namespace"),
+            taskQueue: try FieldReader.message(raw.pointee.task_queue))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.task_queue = writer.message(self.taskQueue)
+    }
+}
+
+extension Temporal {
+    public struct ListTaskQueuePartitionsResponse: ComparedByEncoding {
+        public var activityTaskQueuePartitions: [Temporal.TaskQueuePartitionMetadata]
+        public var workflowTaskQueuePartitions: [Temporal.TaskQueuePartitionMetadata]
+
+        public init(activityTaskQueuePartitions: [Temporal.TaskQueuePartitionMetadata] = [], workflowTaskQueuePartitions: [Temporal.TaskQueuePartitionMetadata] = []) {
+            self.activityTaskQueuePartitions = activityTaskQueuePartitions
+            self.workflowTaskQueuePartitions = workflowTaskQueuePartitions
+        }
+    }
+}
+
+extension Temporal.ListTaskQueuePartitionsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_task_queue_partitions_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_task_queue_partitions_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            activityTaskQueuePartitions: try FieldReader.list(raw.pointee.n_activity_task_queue_partitions, raw.pointee.activity_task_queue_partitions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse.activity_task_queue_partitions") },
+            workflowTaskQueuePartitions: try FieldReader.list(raw.pointee.n_workflow_task_queue_partitions, raw.pointee.workflow_task_queue_partitions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse.workflow_task_queue_partitions") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_activity_task_queue_partitions = self.activityTaskQueuePartitions.count
+        raw.pointee.activity_task_queue_partitions = writer.list(self.activityTaskQueuePartitions) { element in writer.present(element) }
+        raw.pointee.n_workflow_task_queue_partitions = self.workflowTaskQueuePartitions.count
+        raw.pointee.workflow_task_queue_partitions = writer.list(self.workflowTaskQueuePartitions) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct StartBatchOperationRequest: ComparedByEncoding {
+        public var namespace: String
+        public var visibilityQuery: String
+        public var jobID: String
+        public var reason: String
+        public var executions: [Temporal.WorkflowExecution]
+        public var maxOperationsPerSecond: Float
+        public var operation: Operation?
+        public var targetExecutions: [Temporal.Execution]
+
+        public init(namespace: String = "", visibilityQuery: String = "", jobID: String = "", reason: String = "", executions: [Temporal.WorkflowExecution] = [], maxOperationsPerSecond: Float = 0, operation: Operation? = nil, targetExecutions: [Temporal.Execution] = []) {
+            self.namespace = namespace
+            self.visibilityQuery = visibilityQuery
+            self.jobID = jobID
+            self.reason = reason
+            self.executions = executions
+            self.maxOperationsPerSecond = maxOperationsPerSecond
+            self.operation = operation
+            self.targetExecutions = targetExecutions
+        }
+    }
+}
+
+extension Temporal.StartBatchOperationRequest {
+    public enum Operation: Equatable, Sendable {
+        case terminationOperation(Temporal.BatchOperationTermination)
+        case signalOperation(Temporal.BatchOperationSignal)
+        case cancellationOperation(Temporal.BatchOperationCancellation)
+        case deletionOperation(Temporal.BatchOperationDeletion)
+        case resetOperation(Temporal.BatchOperationReset)
+        case unpauseActivitiesOperation(Temporal.BatchOperationUnpauseActivities)
+        case resetActivitiesOperation(Temporal.BatchOperationResetActivities)
+        case updateActivityOptionsOperation(Temporal.BatchOperationUpdateActivityOptions)
+    }
+}
+
+extension Temporal.StartBatchOperationRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__StartBatchOperationRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__start_batch_operation_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.StartBatchOperationRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__start_batch_operation_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.StartBatchOperationRequest.namespace"),
+            visibilityQuery: try FieldReader.text(raw.pointee.visibility_query, "temporal.api.workflowservice.v1.StartBatchOperationRequest.visibility_query"),
+            jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.StartBatchOperationRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reason"),
+            executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartBatchOperationRequest.executions") },
+            maxOperationsPerSecond: raw.pointee.max_operations_per_second,
+            operation: try Operation.load(raw),
+            targetExecutions: try FieldReader.list(raw.pointee.n_target_executions, raw.pointee.target_executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartBatchOperationRequest.target_executions") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.visibility_query = writer.text(self.visibilityQuery)
+        raw.pointee.job_id = writer.text(self.jobID)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.n_executions = self.executions.count
+        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+        raw.pointee.max_operations_per_second = self.maxOperationsPerSecond
+        self.operation?.store(in: raw, writer)
+        raw.pointee.n_target_executions = self.targetExecutions.count
+        raw.pointee.target_executions = writer.list(self.targetExecutions) { element in writer.present(element) }
+    }
+}
+
+extension Temporal.StartBatchOperationRequest.Operation {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.StartBatchOperationRequest.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.operation_case.rawValue {
+        case 10: .terminationOperation(try FieldReader.present(raw.pointee.termination_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.termination_operation"))
+        case 11: .signalOperation(try FieldReader.present(raw.pointee.signal_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.signal_operation"))
+        case 12: .cancellationOperation(try FieldReader.present(raw.pointee.cancellation_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.cancellation_operation"))
+        case 13: .deletionOperation(try FieldReader.present(raw.pointee.deletion_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.deletion_operation"))
+        case 14: .resetOperation(try FieldReader.present(raw.pointee.reset_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reset_operation"))
+        case 16: .unpauseActivitiesOperation(try FieldReader.present(raw.pointee.unpause_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.unpause_activities_operation"))
+        case 17: .resetActivitiesOperation(try FieldReader.present(raw.pointee.reset_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reset_activities_operation"))
+        case 18: .updateActivityOptionsOperation(try FieldReader.present(raw.pointee.update_activity_options_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.update_activity_options_operation"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.StartBatchOperationRequest.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .terminationOperation(let value):
+            raw.pointee.operation_case.rawValue = 10
+            raw.pointee.termination_operation = writer.present(value)
+        case .signalOperation(let value):
+            raw.pointee.operation_case.rawValue = 11
+            raw.pointee.signal_operation = writer.present(value)
+        case .cancellationOperation(let value):
+            raw.pointee.operation_case.rawValue = 12
+            raw.pointee.cancellation_operation = writer.present(value)
+        case .deletionOperation(let value):
+            raw.pointee.operation_case.rawValue = 13
+            raw.pointee.deletion_operation = writer.present(value)
+        case .resetOperation(let value):
+            raw.pointee.operation_case.rawValue = 14
+            raw.pointee.reset_operation = writer.present(value)
+        case .unpauseActivitiesOperation(let value):
+            raw.pointee.operation_case.rawValue = 16
+            raw.pointee.unpause_activities_operation = writer.present(value)
+        case .resetActivitiesOperation(let value):
+            raw.pointee.operation_case.rawValue = 17
+            raw.pointee.reset_activities_operation = writer.present(value)
+        case .updateActivityOptionsOperation(let value):
+            raw.pointee.operation_case.rawValue = 18
+            raw.pointee.update_activity_options_operation = writer.present(value)
+        }
+    }
+}
+
+extension Temporal {
+    public struct StartBatchOperationResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.StartBatchOperationResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__StartBatchOperationResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__start_batch_operation_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.StartBatchOperationResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__start_batch_operation_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct StopBatchOperationRequest: ComparedByEncoding {
+        public var namespace: String
+        public var jobID: String
+        public var reason: String
+        public var identity: String
+
+        public init(namespace: String = "", jobID: String = "", reason: String = "", identity: String = "") {
+            self.namespace = namespace
+            self.jobID = jobID
+            self.reason = reason
+            self.identity = identity
+        }
+    }
+}
+
+extension Temporal.StopBatchOperationRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__StopBatchOperationRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__stop_batch_operation_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.StopBatchOperationRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__stop_batch_operation_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.StopBatchOperationRequest.namespace"),
+            jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.StopBatchOperationRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.StopBatchOperationRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.StopBatchOperationRequest.identity"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.job_id = writer.text(self.jobID)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.identity = writer.text(self.identity)
+    }
+}
+
+extension Temporal {
+    public struct StopBatchOperationResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.StopBatchOperationResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__StopBatchOperationResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__stop_batch_operation_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.StopBatchOperationResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__stop_batch_operation_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct DescribeBatchOperationRequest: ComparedByEncoding {
+        public var namespace: String
+        public var jobID: String
+
+        public init(namespace: String = "", jobID: String = "") {
+            self.namespace = namespace
+            self.jobID = jobID
+        }
+    }
+}
+
+extension Temporal.DescribeBatchOperationRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__describe_batch_operation_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DescribeBatchOperationRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__describe_batch_operation_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DescribeBatchOperationRequest.namespace"),
+            jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.DescribeBatchOperationRequest.job_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.job_id = writer.text(self.jobID)
+    }
+}
+
+extension Temporal {
+    public struct DescribeBatchOperationResponse: ComparedByEncoding {
+        public var operationType: Temporal.BatchOperationType
+        public var jobID: String
+        public var state: Temporal.BatchOperationState
+        public var startTime: Temporal.Timestamp?
+        public var closeTime: Temporal.Timestamp?
+        public var totalOperationCount: Int64
+        public var completeOperationCount: Int64
+        public var failureOperationCount: Int64
+        public var identity: String
+        public var reason: String
+        public var query: String
+        public var executions: [Temporal.Execution]
+
+        public init(operationType: Temporal.BatchOperationType = .unspecified, jobID: String = "", state: Temporal.BatchOperationState = .unspecified, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, totalOperationCount: Int64 = 0, completeOperationCount: Int64 = 0, failureOperationCount: Int64 = 0, identity: String = "", reason: String = "", query: String = "", executions: [Temporal.Execution] = []) {
+            self.operationType = operationType
+            self.jobID = jobID
+            self.state = state
+            self.startTime = startTime
+            self.closeTime = closeTime
+            self.totalOperationCount = totalOperationCount
+            self.completeOperationCount = completeOperationCount
+            self.failureOperationCount = failureOperationCount
+            self.identity = identity
+            self.reason = reason
+            self.query = query
+            self.executions = executions
+        }
+    }
+}
+
+extension Temporal.DescribeBatchOperationResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__describe_batch_operation_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.DescribeBatchOperationResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__describe_batch_operation_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            operationType: Temporal.BatchOperationType(rawValue: Int32(truncatingIfNeeded: raw.pointee.operation_type.rawValue)),
+            jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.job_id"),
+            state: Temporal.BatchOperationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            startTime: try FieldReader.message(raw.pointee.start_time),
+            closeTime: try FieldReader.message(raw.pointee.close_time),
+            totalOperationCount: raw.pointee.total_operation_count,
+            completeOperationCount: raw.pointee.complete_operation_count,
+            failureOperationCount: raw.pointee.failure_operation_count,
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.reason"),
+            query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.query"),
+            executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.executions") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.operation_type = .init(rawValue: .init(truncatingIfNeeded: self.operationType.rawValue))
+        raw.pointee.job_id = writer.text(self.jobID)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.start_time = writer.message(self.startTime)
+        raw.pointee.close_time = writer.message(self.closeTime)
+        raw.pointee.total_operation_count = self.totalOperationCount
+        raw.pointee.complete_operation_count = self.completeOperationCount
+        raw.pointee.failure_operation_count = self.failureOperationCount
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.query = writer.text(self.query)
+        raw.pointee.n_executions = self.executions.count
+        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct ListBatchOperationsRequest: ComparedByEncoding {
+        public var namespace: String
+        public var pageSize: Int32
+        public var nextPageToken: [UInt8]
+
+        public init(namespace: String = "", pageSize: Int32 = 0, nextPageToken: [UInt8] = []) {
+            self.namespace = namespace
+            self.pageSize = pageSize
+            self.nextPageToken = nextPageToken
+        }
+    }
+}
+
+extension Temporal.ListBatchOperationsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_batch_operations_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListBatchOperationsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_batch_operations_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.ListBatchOperationsRequest.namespace"),
+            pageSize: raw.pointee.page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.page_size = self.pageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    }
+}
+
+extension Temporal {
+    public struct ListBatchOperationsResponse: ComparedByEncoding {
+        public var operationInfo: [Temporal.BatchOperationInfo]
+        public var nextPageToken: [UInt8]
+
+        public init(operationInfo: [Temporal.BatchOperationInfo] = [], nextPageToken: [UInt8] = []) {
+            self.operationInfo = operationInfo
+            self.nextPageToken = nextPageToken
+        }
+    }
+}
+
+extension Temporal.ListBatchOperationsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__list_batch_operations_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.ListBatchOperationsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__list_batch_operations_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            operationInfo: try FieldReader.list(raw.pointee.n_operation_info, raw.pointee.operation_info) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListBatchOperationsResponse.operation_info") },
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_operation_info = self.operationInfo.count
+        raw.pointee.operation_info = writer.list(self.operationInfo) { element in writer.present(element) }
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    }
+}
+
+extension Temporal {
     public struct ResetWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowExecution: Temporal.WorkflowExecution?
@@ -5427,6 +6075,12 @@ public enum TemporalWorkflowServicePath {
     public static let updateWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecution"
     public static let pollWorkflowExecutionUpdate = "/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionUpdate"
     public static let executeMultiOperation = "/temporal.api.workflowservice.v1.WorkflowService/ExecuteMultiOperation"
+    public static let updateTaskQueueConfig = "/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig"
+    public static let listTaskQueuePartitions = "/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions"
+    public static let startBatchOperation = "/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation"
+    public static let stopBatchOperation = "/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation"
+    public static let describeBatchOperation = "/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation"
+    public static let listBatchOperations = "/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations"
     public static let resetWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/ResetWorkflowExecution"
     public static let pauseActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/PauseActivityExecution"
     public static let unpauseActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivityExecution"
@@ -5682,6 +6336,42 @@ extension Temporal.PollWorkflowExecutionUpdateRequest: MethodRequest {
 extension Temporal.ExecuteMultiOperationRequest: MethodRequest {
     package typealias Answer = Temporal.ExecuteMultiOperationResponse
     package static var methodPath: String { TemporalWorkflowServicePath.executeMultiOperation }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateTaskQueueConfigResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.updateTaskQueueConfig }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListTaskQueuePartitionsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListTaskQueuePartitionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listTaskQueuePartitions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.StartBatchOperationRequest: MethodRequest {
+    package typealias Answer = Temporal.StartBatchOperationResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.startBatchOperation }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.StopBatchOperationRequest: MethodRequest {
+    package typealias Answer = Temporal.StopBatchOperationResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.stopBatchOperation }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeBatchOperationRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeBatchOperationResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeBatchOperation }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListBatchOperationsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListBatchOperationsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listBatchOperations }
     package var requestedNamespace: String { namespace }
 }
 

@@ -56,6 +56,12 @@ typedef struct Raftoral__TerminateWorkflowRequest Raftoral__TerminateWorkflowReq
 typedef struct Raftoral__TerminateWorkflowResponse Raftoral__TerminateWorkflowResponse;
 typedef struct Raftoral__DeleteWorkflowRequest Raftoral__DeleteWorkflowRequest;
 typedef struct Raftoral__DeleteWorkflowResponse Raftoral__DeleteWorkflowResponse;
+typedef struct Raftoral__RunningLimit Raftoral__RunningLimit;
+typedef struct Raftoral__SetLimitRequest Raftoral__SetLimitRequest;
+typedef struct Raftoral__SetLimitResponse Raftoral__SetLimitResponse;
+typedef struct Raftoral__ListLimitsRequest Raftoral__ListLimitsRequest;
+typedef struct Raftoral__ListLimitsResponse Raftoral__ListLimitsResponse;
+typedef struct Raftoral__LimitUsage Raftoral__LimitUsage;
 typedef struct Raftoral__SignalWorkflowRequest Raftoral__SignalWorkflowRequest;
 typedef struct Raftoral__SignalWorkflowResponse Raftoral__SignalWorkflowResponse;
 typedef struct Raftoral__CancelWorkflowRequest Raftoral__CancelWorkflowRequest;
@@ -1082,6 +1088,92 @@ struct  Raftoral__DeleteWorkflowResponse
 #define RAFTORAL__DELETE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delete_workflow_response__descriptor) \
      }
+
+
+/*
+ * How many workflows of a type, or activities of a task queue, may run at once. It has one of these two names.
+ */
+struct  Raftoral__RunningLimit
+{
+  ProtobufCMessage base;
+  char *workflow_type;
+  char *task_queue;
+  uint32_t count;
+  /*
+   * with a type: the count is for each value of this search attribute
+   */
+  char *attribute;
+  /*
+   * with a task queue: the count is for each fairness key
+   */
+  protobuf_c_boolean per_key;
+};
+#define RAFTORAL__RUNNING_LIMIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__running_limit__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__SetLimitRequest
+{
+  ProtobufCMessage base;
+  Raftoral__RunningLimit *limit;
+  protobuf_c_boolean removes;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+};
+#define RAFTORAL__SET_LIMIT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_limit_request__descriptor) \
+    , NULL, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__SetLimitResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__SET_LIMIT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_limit_response__descriptor) \
+     }
+
+
+struct  Raftoral__ListLimitsRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+};
+#define RAFTORAL__LIST_LIMITS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_limits_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__ListLimitsResponse
+{
+  ProtobufCMessage base;
+  size_t n_limits;
+  Raftoral__LimitUsage **limits;
+};
+#define RAFTORAL__LIST_LIMITS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_limits_response__descriptor) \
+    , 0,NULL }
+
+
+/*
+ * The counts are those of the whole type or task queue.
+ */
+struct  Raftoral__LimitUsage
+{
+  ProtobufCMessage base;
+  Raftoral__RunningLimit *limit;
+  uint64_t running_count;
+  uint64_t waiting_count;
+};
+#define RAFTORAL__LIMIT_USAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__limit_usage__descriptor) \
+    , NULL, 0, 0 }
 
 
 /*
@@ -2559,6 +2651,120 @@ Raftoral__DeleteWorkflowResponse *
 void   raftoral__delete_workflow_response__free_unpacked
                      (Raftoral__DeleteWorkflowResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RunningLimit methods */
+void   raftoral__running_limit__init
+                     (Raftoral__RunningLimit         *message);
+size_t raftoral__running_limit__get_packed_size
+                     (const Raftoral__RunningLimit   *message);
+size_t raftoral__running_limit__pack
+                     (const Raftoral__RunningLimit   *message,
+                      uint8_t             *out);
+size_t raftoral__running_limit__pack_to_buffer
+                     (const Raftoral__RunningLimit   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunningLimit *
+       raftoral__running_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__running_limit__free_unpacked
+                     (Raftoral__RunningLimit *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SetLimitRequest methods */
+void   raftoral__set_limit_request__init
+                     (Raftoral__SetLimitRequest         *message);
+size_t raftoral__set_limit_request__get_packed_size
+                     (const Raftoral__SetLimitRequest   *message);
+size_t raftoral__set_limit_request__pack
+                     (const Raftoral__SetLimitRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__set_limit_request__pack_to_buffer
+                     (const Raftoral__SetLimitRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SetLimitRequest *
+       raftoral__set_limit_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__set_limit_request__free_unpacked
+                     (Raftoral__SetLimitRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SetLimitResponse methods */
+void   raftoral__set_limit_response__init
+                     (Raftoral__SetLimitResponse         *message);
+size_t raftoral__set_limit_response__get_packed_size
+                     (const Raftoral__SetLimitResponse   *message);
+size_t raftoral__set_limit_response__pack
+                     (const Raftoral__SetLimitResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__set_limit_response__pack_to_buffer
+                     (const Raftoral__SetLimitResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SetLimitResponse *
+       raftoral__set_limit_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__set_limit_response__free_unpacked
+                     (Raftoral__SetLimitResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ListLimitsRequest methods */
+void   raftoral__list_limits_request__init
+                     (Raftoral__ListLimitsRequest         *message);
+size_t raftoral__list_limits_request__get_packed_size
+                     (const Raftoral__ListLimitsRequest   *message);
+size_t raftoral__list_limits_request__pack
+                     (const Raftoral__ListLimitsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__list_limits_request__pack_to_buffer
+                     (const Raftoral__ListLimitsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ListLimitsRequest *
+       raftoral__list_limits_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__list_limits_request__free_unpacked
+                     (Raftoral__ListLimitsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ListLimitsResponse methods */
+void   raftoral__list_limits_response__init
+                     (Raftoral__ListLimitsResponse         *message);
+size_t raftoral__list_limits_response__get_packed_size
+                     (const Raftoral__ListLimitsResponse   *message);
+size_t raftoral__list_limits_response__pack
+                     (const Raftoral__ListLimitsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__list_limits_response__pack_to_buffer
+                     (const Raftoral__ListLimitsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ListLimitsResponse *
+       raftoral__list_limits_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__list_limits_response__free_unpacked
+                     (Raftoral__ListLimitsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__LimitUsage methods */
+void   raftoral__limit_usage__init
+                     (Raftoral__LimitUsage         *message);
+size_t raftoral__limit_usage__get_packed_size
+                     (const Raftoral__LimitUsage   *message);
+size_t raftoral__limit_usage__pack
+                     (const Raftoral__LimitUsage   *message,
+                      uint8_t             *out);
+size_t raftoral__limit_usage__pack_to_buffer
+                     (const Raftoral__LimitUsage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__LimitUsage *
+       raftoral__limit_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__limit_usage__free_unpacked
+                     (Raftoral__LimitUsage *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__SignalWorkflowRequest methods */
 void   raftoral__signal_workflow_request__init
                      (Raftoral__SignalWorkflowRequest         *message);
@@ -3425,6 +3631,24 @@ typedef void (*Raftoral__DeleteWorkflowRequest_Closure)
 typedef void (*Raftoral__DeleteWorkflowResponse_Closure)
                  (const Raftoral__DeleteWorkflowResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__RunningLimit_Closure)
+                 (const Raftoral__RunningLimit *message,
+                  void *closure_data);
+typedef void (*Raftoral__SetLimitRequest_Closure)
+                 (const Raftoral__SetLimitRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SetLimitResponse_Closure)
+                 (const Raftoral__SetLimitResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__ListLimitsRequest_Closure)
+                 (const Raftoral__ListLimitsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ListLimitsResponse_Closure)
+                 (const Raftoral__ListLimitsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__LimitUsage_Closure)
+                 (const Raftoral__LimitUsage *message,
+                  void *closure_data);
 typedef void (*Raftoral__SignalWorkflowRequest_Closure)
                  (const Raftoral__SignalWorkflowRequest *message,
                   void *closure_data);
@@ -3668,6 +3892,14 @@ struct Raftoral__WorkflowService_Service
                           const Raftoral__DeleteWorkflowRequest *input,
                           Raftoral__DeleteWorkflowResponse_Closure closure,
                           void *closure_data);
+  void (*set_limit)(Raftoral__WorkflowService_Service *service,
+                    const Raftoral__SetLimitRequest *input,
+                    Raftoral__SetLimitResponse_Closure closure,
+                    void *closure_data);
+  void (*list_limits)(Raftoral__WorkflowService_Service *service,
+                      const Raftoral__ListLimitsRequest *input,
+                      Raftoral__ListLimitsResponse_Closure closure,
+                      void *closure_data);
 };
 typedef void (*Raftoral__WorkflowService_ServiceDestroy)(Raftoral__WorkflowService_Service *);
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
@@ -3686,7 +3918,9 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## get_workflow_progress,\
       function_prefix__ ## query_workflow,\
       function_prefix__ ## update_workflow,\
-      function_prefix__ ## delete_workflow  }
+      function_prefix__ ## delete_workflow,\
+      function_prefix__ ## set_limit,\
+      function_prefix__ ## list_limits  }
 void raftoral__workflow_service__start_workflow(ProtobufCService *service,
                                                 const Raftoral__StartWorkflowRequest *input,
                                                 Raftoral__StartWorkflowResponse_Closure closure,
@@ -3731,6 +3965,14 @@ void raftoral__workflow_service__delete_workflow(ProtobufCService *service,
                                                  const Raftoral__DeleteWorkflowRequest *input,
                                                  Raftoral__DeleteWorkflowResponse_Closure closure,
                                                  void *closure_data);
+void raftoral__workflow_service__set_limit(ProtobufCService *service,
+                                           const Raftoral__SetLimitRequest *input,
+                                           Raftoral__SetLimitResponse_Closure closure,
+                                           void *closure_data);
+void raftoral__workflow_service__list_limits(ProtobufCService *service,
+                                             const Raftoral__ListLimitsRequest *input,
+                                             Raftoral__ListLimitsResponse_Closure closure,
+                                             void *closure_data);
 typedef struct Raftoral__VariableService_Service Raftoral__VariableService_Service;
 struct Raftoral__VariableService_Service
 {
@@ -3921,6 +4163,12 @@ extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__de
 extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_workflow_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__running_limit__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_limit_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__list_limits_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__list_limits_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__limit_usage__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__signal_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor;

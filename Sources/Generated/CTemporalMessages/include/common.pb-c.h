@@ -33,6 +33,8 @@ typedef struct Temporal__Api__Common__V1__Memo__FieldsEntry Temporal__Api__Commo
 typedef struct Temporal__Api__Common__V1__SearchAttributes Temporal__Api__Common__V1__SearchAttributes;
 typedef struct Temporal__Api__Common__V1__SearchAttributes__IndexedFieldsEntry Temporal__Api__Common__V1__SearchAttributes__IndexedFieldsEntry;
 typedef struct Temporal__Api__Common__V1__RetryPolicy Temporal__Api__Common__V1__RetryPolicy;
+typedef struct Temporal__Api__Common__V1__Execution Temporal__Api__Common__V1__Execution;
+typedef struct Temporal__Api__Common__V1__ResetOptions Temporal__Api__Common__V1__ResetOptions;
 typedef struct Temporal__Api__Common__V1__Priority Temporal__Api__Common__V1__Priority;
 typedef struct Temporal__Api__Common__V1__Link Temporal__Api__Common__V1__Link;
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent Temporal__Api__Common__V1__Link__WorkflowEvent;
@@ -251,6 +253,50 @@ struct  Temporal__Api__Common__V1__RetryPolicy
 #define TEMPORAL__API__COMMON__V1__RETRY_POLICY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__retry_policy__descriptor) \
     , NULL, 0, NULL, 0, 0,NULL }
+
+
+/*
+ * A workflow's run, or something else that has runs.
+ */
+struct  Temporal__Api__Common__V1__Execution
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__ExecutionType type;
+  char *business_id;
+  char *run_id;
+};
+#define TEMPORAL__API__COMMON__V1__EXECUTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__execution__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+typedef enum {
+  TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET__NOT_SET = 0,
+  TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET_FIRST_WORKFLOW_TASK = 1,
+  TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET_LAST_WORKFLOW_TASK = 2,
+  TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET_WORKFLOW_TASK_ID = 3,
+  TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET_BUILD_ID = 4
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET__CASE)
+} Temporal__Api__Common__V1__ResetOptions__TargetCase;
+
+struct  Temporal__Api__Common__V1__ResetOptions
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__ResetReapplyType reset_reapply_type;
+  protobuf_c_boolean current_run_only;
+  size_t n_reset_reapply_exclude_types;
+  Temporal__Api__Enums__V1__ResetReapplyExcludeType *reset_reapply_exclude_types;
+  Temporal__Api__Common__V1__ResetOptions__TargetCase target_case;
+  union {
+    ProtobufCBinaryData first_workflow_task;
+    ProtobufCBinaryData last_workflow_task;
+    int64_t workflow_task_id;
+    char *build_id;
+  };
+};
+#define TEMPORAL__API__COMMON__V1__RESET_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__reset_options__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED, 0, 0,NULL, TEMPORAL__API__COMMON__V1__RESET_OPTIONS__TARGET__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Common__V1__Priority
@@ -623,6 +669,44 @@ Temporal__Api__Common__V1__RetryPolicy *
 void   temporal__api__common__v1__retry_policy__free_unpacked
                      (Temporal__Api__Common__V1__RetryPolicy *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Common__V1__Execution methods */
+void   temporal__api__common__v1__execution__init
+                     (Temporal__Api__Common__V1__Execution         *message);
+size_t temporal__api__common__v1__execution__get_packed_size
+                     (const Temporal__Api__Common__V1__Execution   *message);
+size_t temporal__api__common__v1__execution__pack
+                     (const Temporal__Api__Common__V1__Execution   *message,
+                      uint8_t             *out);
+size_t temporal__api__common__v1__execution__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Execution   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Common__V1__Execution *
+       temporal__api__common__v1__execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__common__v1__execution__free_unpacked
+                     (Temporal__Api__Common__V1__Execution *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Common__V1__ResetOptions methods */
+void   temporal__api__common__v1__reset_options__init
+                     (Temporal__Api__Common__V1__ResetOptions         *message);
+size_t temporal__api__common__v1__reset_options__get_packed_size
+                     (const Temporal__Api__Common__V1__ResetOptions   *message);
+size_t temporal__api__common__v1__reset_options__pack
+                     (const Temporal__Api__Common__V1__ResetOptions   *message,
+                      uint8_t             *out);
+size_t temporal__api__common__v1__reset_options__pack_to_buffer
+                     (const Temporal__Api__Common__V1__ResetOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Common__V1__ResetOptions *
+       temporal__api__common__v1__reset_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__common__v1__reset_options__free_unpacked
+                     (Temporal__Api__Common__V1__ResetOptions *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__Priority methods */
 void   temporal__api__common__v1__priority__init
                      (Temporal__Api__Common__V1__Priority         *message);
@@ -726,6 +810,12 @@ typedef void (*Temporal__Api__Common__V1__SearchAttributes_Closure)
 typedef void (*Temporal__Api__Common__V1__RetryPolicy_Closure)
                  (const Temporal__Api__Common__V1__RetryPolicy *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Execution_Closure)
+                 (const Temporal__Api__Common__V1__Execution *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__ResetOptions_Closure)
+                 (const Temporal__Api__Common__V1__ResetOptions *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Common__V1__Priority_Closure)
                  (const Temporal__Api__Common__V1__Priority *message,
                   void *closure_data);
@@ -767,6 +857,8 @@ extern const ProtobufCMessageDescriptor temporal__api__common__v1__memo__fields_
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__search_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__search_attributes__indexed_fields_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__retry_policy__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__execution__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__reset_options__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__priority__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__descriptor;

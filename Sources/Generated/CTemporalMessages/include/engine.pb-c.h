@@ -35,6 +35,15 @@ typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
 typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceRecord;
 typedef struct Raftoral__Engine__NamespaceRecord__DataEntry Raftoral__Engine__NamespaceRecord__DataEntry;
 typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral__Engine__NamespaceRecord__SearchAttributesEntry;
+typedef struct Raftoral__Engine__QueueSettings Raftoral__Engine__QueueSettings;
+typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue;
+typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
+typedef struct Raftoral__Engine__AdmitRun Raftoral__Engine__AdmitRun;
+typedef struct Raftoral__Engine__EndCount Raftoral__Engine__EndCount;
+typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
+typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
+typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
+typedef struct Raftoral__Engine__EndBatch Raftoral__Engine__EndBatch;
 typedef struct Raftoral__Engine__RegisterNamespace Raftoral__Engine__RegisterNamespace;
 typedef struct Raftoral__Engine__UpdateNamespace Raftoral__Engine__UpdateNamespace;
 typedef struct Raftoral__Engine__UpdateNamespace__DataEntry Raftoral__Engine__UpdateNamespace__DataEntry;
@@ -88,6 +97,18 @@ typedef struct Raftoral__Engine__PendingTimer Raftoral__Engine__PendingTimer;
 /* --- enums --- */
 
 /*
+ * What waits in a queue. The numbers are those of the state store.
+ */
+typedef enum _Raftoral__Engine__QueueKind {
+  RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW = 0,
+  RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_ACTIVITY = 1,
+  /*
+   * runs that wait for a limit; the queue has the name of their type
+   */
+  RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_ADMISSION = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__QUEUE_KIND)
+} Raftoral__Engine__QueueKind;
+/*
  * How an attempt of an activity ended, as its worker says.
  */
 typedef enum _Raftoral__Engine__ActivityOutcome {
@@ -131,7 +152,13 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UPDATE_NAMESPACE = 28,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_NAMESPACE = 29,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE = 30,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PARK = 31
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PARK = 31,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_BATCH = 43,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BATCH_STEP = 44,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_BATCH = 45
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -205,6 +232,30 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__ParkFunction *park;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ConfigureQueue *configure_queue;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__AdmitRun *admit;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__EndCount *end_count;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__StartBatch *start_batch;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__BatchStep *batch_step;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__EndBatch *end_batch;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -447,10 +498,211 @@ struct  Raftoral__Engine__NamespaceRecord
   int64_t expired_milliseconds;
   size_t n_search_attributes;
   Raftoral__Engine__NamespaceRecord__SearchAttributesEntry **search_attributes;
+  /*
+   * in the order of their kinds and names
+   */
+  size_t n_queues;
+  Raftoral__Engine__QueueSettings **queues;
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL, 0,NULL }
+
+
+/*
+ * What operators have set for a task queue, or for a type of workflows.
+ */
+struct  Raftoral__Engine__QueueSettings
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__QueueKind kind;
+  char *name;
+  Temporal__Api__Taskqueue__V1__TaskQueueConfig *config;
+  /*
+   * for each fairness key, or each value of the attribute
+   */
+  Temporal__Api__Taskqueue__V1__ConcurrencyLimit *key_limit;
+  char *attribute;
+  /*
+   * not 0: the runs that began before this entry are being counted, and no other one begins
+   */
+  uint64_t counting_index;
+};
+#define RAFTORAL__ENGINE__QUEUE_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__queue_settings__descriptor) \
+    , RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__ConfigureQueue
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__QueueKind kind;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *request;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate *key_limit;
+  /*
+   * with `key_limit`
+   */
+  char *attribute;
+};
+#define RAFTORAL__ENGINE__CONFIGURE_QUEUE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__configure_queue__descriptor) \
+    , RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_WORKFLOW, NULL, NULL, (char *)protobuf_c_empty_string }
+
+
+/*
+ * Where a run or an attempt of an activity counts for limits.
+ */
+struct  Raftoral__Engine__Slot
+{
+  ProtobufCMessage base;
+  /*
+   * the task queue of an activity, the type of a run
+   */
+  char *queue;
+  char *key;
+  /*
+   * not 0: the run waits for the slot since then
+   */
+  int64_t waiting_milliseconds;
+};
+#define RAFTORAL__ENGINE__SLOT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__slot__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * Lets a run begin that waits for a limit.
+ */
+struct  Raftoral__Engine__AdmitRun
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  /*
+   * instead, the run is counted for a limit that was set after its start
+   */
+  protobuf_c_boolean only_counts;
+};
+#define RAFTORAL__ENGINE__ADMIT_RUN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__admit_run__descriptor) \
+    , 0, 0 }
+
+
+/*
+ * All runs of the type are counted.
+ */
+struct  Raftoral__Engine__EndCount
+{
+  ProtobufCMessage base;
+  char *type;
+  uint64_t counting_index;
+};
+#define RAFTORAL__ENGINE__END_COUNT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_count__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__BatchJob
+{
+  ProtobufCMessage base;
+  /*
+   * the log entry that began it
+   */
+  uint64_t number;
+  uint32_t namespace_;
+  /*
+   * once it has ended, without payloads and lists
+   */
+  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *request;
+  /*
+   * of the whole request
+   */
+  uint64_t fingerprint;
+  Temporal__Api__Enums__V1__BatchOperationState state;
+  int64_t started_milliseconds;
+  int64_t closed_milliseconds;
+  int64_t total_count;
+  int64_t completed_count;
+  int64_t failed_count;
+  /*
+   * with a filter: of the last run that it has acted on
+   */
+  Raftoral__Engine__ListPosition *position;
+  /*
+   * why it has ended early, or why it has last failed on a run
+   */
+  char *problem;
+};
+#define RAFTORAL__ENGINE__BATCH_JOB__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__Engine__StartBatch
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *request;
+  int64_t total_count;
+  /*
+   * with a filter: before the first run
+   */
+  Raftoral__Engine__ListPosition *position;
+  /*
+   * of the request
+   */
+  uint64_t fingerprint;
+};
+#define RAFTORAL__ENGINE__START_BATCH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_batch__descriptor) \
+    , NULL, 0, NULL, 0 }
+
+
+/*
+ * What a batch job does to one run. It has no effect unless it is the job's next step.
+ */
+struct  Raftoral__Engine__BatchStep
+{
+  ProtobufCMessage base;
+  uint64_t job;
+  /*
+   * of the steps before it
+   */
+  int64_t done_count;
+  /*
+   * ExecutionCommand, all for the same run
+   */
+  size_t n_commands;
+  ProtobufCBinaryData *commands;
+  Raftoral__Engine__ListPosition *position;
+  /*
+   * without commands: why the job fails on this run
+   */
+  char *problem;
+  /*
+   * the newest run of the workflow has to be of this chain
+   */
+  char *first_run_id;
+  /*
+   * a run that cannot take the commands just now makes the job try again
+   */
+  protobuf_c_boolean may_wait;
+};
+#define RAFTORAL__ENGINE__BATCH_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_step__descriptor) \
+    , 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__EndBatch
+{
+  ProtobufCMessage base;
+  char *job_id;
+  /*
+   * empty: it has acted on all runs
+   */
+  char *problem;
+};
+#define RAFTORAL__ENGINE__END_BATCH__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_batch__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__RegisterNamespace
@@ -1107,10 +1359,14 @@ struct  Raftoral__Engine__ExecutionState
    * the run goes once it has delivered its messages
    */
   protobuf_c_boolean deleted;
+  /*
+   * none: no limit applies to it
+   */
+  Raftoral__Engine__Slot *slot;
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL }
 
 
 /*
@@ -1172,10 +1428,15 @@ struct  Raftoral__Engine__ParentExecution
   int64_t initiated_event_id;
   Temporal__Api__Common__V1__WorkflowExecution *execution;
   Temporal__Api__Common__V1__WorkflowExecution *root;
+  /*
+   * that it and its nearest ancestors hold
+   */
+  size_t n_slots;
+  Raftoral__Engine__Slot **slots;
 };
 #define RAFTORAL__ENGINE__PARENT_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__parent_execution__descriptor) \
-    , 0, 0, NULL, NULL }
+    , 0, 0, NULL, NULL, 0,NULL }
 
 
 struct  Raftoral__Engine__PendingChild
@@ -1385,10 +1646,14 @@ struct  Raftoral__Engine__PendingActivity
    * of the names and lists in `attributes`; 0 below protocol level 7
    */
   int64_t option_byte_count;
+  /*
+   * of the attempt that is under way
+   */
+  Raftoral__Engine__Slot *slot;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -1610,6 +1875,177 @@ Raftoral__Engine__NamespaceRecord *
                       const uint8_t       *data);
 void   raftoral__engine__namespace_record__free_unpacked
                      (Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__QueueSettings methods */
+void   raftoral__engine__queue_settings__init
+                     (Raftoral__Engine__QueueSettings         *message);
+size_t raftoral__engine__queue_settings__get_packed_size
+                     (const Raftoral__Engine__QueueSettings   *message);
+size_t raftoral__engine__queue_settings__pack
+                     (const Raftoral__Engine__QueueSettings   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__queue_settings__pack_to_buffer
+                     (const Raftoral__Engine__QueueSettings   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__QueueSettings *
+       raftoral__engine__queue_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__queue_settings__free_unpacked
+                     (Raftoral__Engine__QueueSettings *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ConfigureQueue methods */
+void   raftoral__engine__configure_queue__init
+                     (Raftoral__Engine__ConfigureQueue         *message);
+size_t raftoral__engine__configure_queue__get_packed_size
+                     (const Raftoral__Engine__ConfigureQueue   *message);
+size_t raftoral__engine__configure_queue__pack
+                     (const Raftoral__Engine__ConfigureQueue   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__configure_queue__pack_to_buffer
+                     (const Raftoral__Engine__ConfigureQueue   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ConfigureQueue *
+       raftoral__engine__configure_queue__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__configure_queue__free_unpacked
+                     (Raftoral__Engine__ConfigureQueue *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Slot methods */
+void   raftoral__engine__slot__init
+                     (Raftoral__Engine__Slot         *message);
+size_t raftoral__engine__slot__get_packed_size
+                     (const Raftoral__Engine__Slot   *message);
+size_t raftoral__engine__slot__pack
+                     (const Raftoral__Engine__Slot   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__slot__pack_to_buffer
+                     (const Raftoral__Engine__Slot   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Slot *
+       raftoral__engine__slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__slot__free_unpacked
+                     (Raftoral__Engine__Slot *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__AdmitRun methods */
+void   raftoral__engine__admit_run__init
+                     (Raftoral__Engine__AdmitRun         *message);
+size_t raftoral__engine__admit_run__get_packed_size
+                     (const Raftoral__Engine__AdmitRun   *message);
+size_t raftoral__engine__admit_run__pack
+                     (const Raftoral__Engine__AdmitRun   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__admit_run__pack_to_buffer
+                     (const Raftoral__Engine__AdmitRun   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__AdmitRun *
+       raftoral__engine__admit_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__admit_run__free_unpacked
+                     (Raftoral__Engine__AdmitRun *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndCount methods */
+void   raftoral__engine__end_count__init
+                     (Raftoral__Engine__EndCount         *message);
+size_t raftoral__engine__end_count__get_packed_size
+                     (const Raftoral__Engine__EndCount   *message);
+size_t raftoral__engine__end_count__pack
+                     (const Raftoral__Engine__EndCount   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__end_count__pack_to_buffer
+                     (const Raftoral__Engine__EndCount   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndCount *
+       raftoral__engine__end_count__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__end_count__free_unpacked
+                     (Raftoral__Engine__EndCount *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchJob methods */
+void   raftoral__engine__batch_job__init
+                     (Raftoral__Engine__BatchJob         *message);
+size_t raftoral__engine__batch_job__get_packed_size
+                     (const Raftoral__Engine__BatchJob   *message);
+size_t raftoral__engine__batch_job__pack
+                     (const Raftoral__Engine__BatchJob   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_job__pack_to_buffer
+                     (const Raftoral__Engine__BatchJob   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchJob *
+       raftoral__engine__batch_job__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_job__free_unpacked
+                     (Raftoral__Engine__BatchJob *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StartBatch methods */
+void   raftoral__engine__start_batch__init
+                     (Raftoral__Engine__StartBatch         *message);
+size_t raftoral__engine__start_batch__get_packed_size
+                     (const Raftoral__Engine__StartBatch   *message);
+size_t raftoral__engine__start_batch__pack
+                     (const Raftoral__Engine__StartBatch   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__start_batch__pack_to_buffer
+                     (const Raftoral__Engine__StartBatch   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StartBatch *
+       raftoral__engine__start_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__start_batch__free_unpacked
+                     (Raftoral__Engine__StartBatch *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchStep methods */
+void   raftoral__engine__batch_step__init
+                     (Raftoral__Engine__BatchStep         *message);
+size_t raftoral__engine__batch_step__get_packed_size
+                     (const Raftoral__Engine__BatchStep   *message);
+size_t raftoral__engine__batch_step__pack
+                     (const Raftoral__Engine__BatchStep   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_step__pack_to_buffer
+                     (const Raftoral__Engine__BatchStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchStep *
+       raftoral__engine__batch_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_step__free_unpacked
+                     (Raftoral__Engine__BatchStep *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndBatch methods */
+void   raftoral__engine__end_batch__init
+                     (Raftoral__Engine__EndBatch         *message);
+size_t raftoral__engine__end_batch__get_packed_size
+                     (const Raftoral__Engine__EndBatch   *message);
+size_t raftoral__engine__end_batch__pack
+                     (const Raftoral__Engine__EndBatch   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__end_batch__pack_to_buffer
+                     (const Raftoral__Engine__EndBatch   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndBatch *
+       raftoral__engine__end_batch__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__end_batch__free_unpacked
+                     (Raftoral__Engine__EndBatch *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RegisterNamespace methods */
 void   raftoral__engine__register_namespace__init
@@ -2529,6 +2965,33 @@ typedef void (*Raftoral__Engine__NamespaceRecord__SearchAttributesEntry_Closure)
 typedef void (*Raftoral__Engine__NamespaceRecord_Closure)
                  (const Raftoral__Engine__NamespaceRecord *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__QueueSettings_Closure)
+                 (const Raftoral__Engine__QueueSettings *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ConfigureQueue_Closure)
+                 (const Raftoral__Engine__ConfigureQueue *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__Slot_Closure)
+                 (const Raftoral__Engine__Slot *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__AdmitRun_Closure)
+                 (const Raftoral__Engine__AdmitRun *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EndCount_Closure)
+                 (const Raftoral__Engine__EndCount *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__BatchJob_Closure)
+                 (const Raftoral__Engine__BatchJob *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__StartBatch_Closure)
+                 (const Raftoral__Engine__StartBatch *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__BatchStep_Closure)
+                 (const Raftoral__Engine__BatchStep *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EndBatch_Closure)
+                 (const Raftoral__Engine__EndBatch *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__RegisterNamespace_Closure)
                  (const Raftoral__Engine__RegisterNamespace *message,
                   void *closure_data);
@@ -2679,6 +3142,7 @@ typedef void (*Raftoral__Engine__PendingTimer_Closure)
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
@@ -2692,6 +3156,15 @@ extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry__descriptor;

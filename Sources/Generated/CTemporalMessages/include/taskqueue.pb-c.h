@@ -29,7 +29,14 @@ typedef struct Temporal__Api__Taskqueue__V1__TaskQueueTypeInfo Temporal__Api__Ta
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueStatus Temporal__Api__Taskqueue__V1__TaskQueueStatus;
 typedef struct Temporal__Api__Taskqueue__V1__TaskIdBlock Temporal__Api__Taskqueue__V1__TaskIdBlock;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueConfig Temporal__Api__Taskqueue__V1__TaskQueueConfig;
+typedef struct Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry;
+typedef struct Temporal__Api__Taskqueue__V1__RateLimitConfig Temporal__Api__Taskqueue__V1__RateLimitConfig;
+typedef struct Temporal__Api__Taskqueue__V1__RateLimit Temporal__Api__Taskqueue__V1__RateLimit;
+typedef struct Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig;
+typedef struct Temporal__Api__Taskqueue__V1__ConcurrencyLimit Temporal__Api__Taskqueue__V1__ConcurrencyLimit;
+typedef struct Temporal__Api__Taskqueue__V1__ConfigMetadata Temporal__Api__Taskqueue__V1__ConfigMetadata;
 
 
 /* --- enums --- */
@@ -179,13 +186,94 @@ struct  Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo
     , (char *)protobuf_c_empty_string, NULL }
 
 
+struct  Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata
+{
+  ProtobufCMessage base;
+  char *key;
+  char *owner_host_name;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_PARTITION_METADATA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  float value;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__FAIRNESS_WEIGHT_OVERRIDES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
 struct  Temporal__Api__Taskqueue__V1__TaskQueueConfig
 {
   ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__RateLimitConfig *queue_rate_limit;
+  Temporal__Api__Taskqueue__V1__RateLimitConfig *fairness_keys_rate_limit_default;
+  size_t n_fairness_weight_overrides;
+  Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry **fairness_weight_overrides;
+  Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *queue_concurrency_limit;
 };
 #define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_config__descriptor) \
-     }
+    , NULL, NULL, 0,NULL, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__RateLimitConfig
+{
+  ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__RateLimit *rate_limit;
+  Temporal__Api__Taskqueue__V1__ConfigMetadata *metadata;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT_CONFIG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__rate_limit_config__descriptor) \
+    , NULL, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__RateLimit
+{
+  ProtobufCMessage base;
+  float requests_per_second;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__RATE_LIMIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__rate_limit__descriptor) \
+    , 0 }
+
+
+struct  Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig
+{
+  ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__ConcurrencyLimit *concurrency_limit;
+  Temporal__Api__Taskqueue__V1__ConfigMetadata *metadata;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT_CONFIG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__concurrency_limit_config__descriptor) \
+    , NULL, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__ConcurrencyLimit
+{
+  ProtobufCMessage base;
+  int32_t concurrent_tasks;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__CONCURRENCY_LIMIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__concurrency_limit__descriptor) \
+    , 0 }
+
+
+struct  Temporal__Api__Taskqueue__V1__ConfigMetadata
+{
+  ProtobufCMessage base;
+  char *reason;
+  char *update_identity;
+  Temporal__Api__Common__V1__Timestamp *update_time;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__CONFIG_METADATA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__config_metadata__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
 
 
 /* Temporal__Api__Taskqueue__V1__TaskQueue methods */
@@ -400,6 +488,28 @@ Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *
 void   temporal__api__taskqueue__v1__task_queue_versioning_info__free_unpacked
                      (Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata methods */
+void   temporal__api__taskqueue__v1__task_queue_partition_metadata__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata         *message);
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message);
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__task_queue_partition_metadata__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *
+       temporal__api__taskqueue__v1__task_queue_partition_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__task_queue_partition_metadata__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry methods */
+void   temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init
+                     (Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry         *message);
 /* Temporal__Api__Taskqueue__V1__TaskQueueConfig methods */
 void   temporal__api__taskqueue__v1__task_queue_config__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig         *message);
@@ -418,6 +528,101 @@ Temporal__Api__Taskqueue__V1__TaskQueueConfig *
                       const uint8_t       *data);
 void   temporal__api__taskqueue__v1__task_queue_config__free_unpacked
                      (Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__RateLimitConfig methods */
+void   temporal__api__taskqueue__v1__rate_limit_config__init
+                     (Temporal__Api__Taskqueue__V1__RateLimitConfig         *message);
+size_t temporal__api__taskqueue__v1__rate_limit_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message);
+size_t temporal__api__taskqueue__v1__rate_limit_config__pack
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__rate_limit_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__RateLimitConfig   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__RateLimitConfig *
+       temporal__api__taskqueue__v1__rate_limit_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__rate_limit_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__RateLimit methods */
+void   temporal__api__taskqueue__v1__rate_limit__init
+                     (Temporal__Api__Taskqueue__V1__RateLimit         *message);
+size_t temporal__api__taskqueue__v1__rate_limit__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message);
+size_t temporal__api__taskqueue__v1__rate_limit__pack
+                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__rate_limit__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__RateLimit   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__RateLimit *
+       temporal__api__taskqueue__v1__rate_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__rate_limit__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__RateLimit *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig methods */
+void   temporal__api__taskqueue__v1__concurrency_limit_config__init
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig         *message);
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message);
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__concurrency_limit_config__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *
+       temporal__api__taskqueue__v1__concurrency_limit_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__concurrency_limit_config__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__ConcurrencyLimit methods */
+void   temporal__api__taskqueue__v1__concurrency_limit__init
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit         *message);
+size_t temporal__api__taskqueue__v1__concurrency_limit__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message);
+size_t temporal__api__taskqueue__v1__concurrency_limit__pack
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__concurrency_limit__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__ConcurrencyLimit *
+       temporal__api__taskqueue__v1__concurrency_limit__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__concurrency_limit__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__ConfigMetadata methods */
+void   temporal__api__taskqueue__v1__config_metadata__init
+                     (Temporal__Api__Taskqueue__V1__ConfigMetadata         *message);
+size_t temporal__api__taskqueue__v1__config_metadata__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message);
+size_t temporal__api__taskqueue__v1__config_metadata__pack
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__config_metadata__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__ConfigMetadata   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__ConfigMetadata *
+       temporal__api__taskqueue__v1__config_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__config_metadata__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
                       ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
@@ -457,8 +662,29 @@ typedef void (*Temporal__Api__Taskqueue__V1__TaskIdBlock_Closure)
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo_Closure)
                  (const Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry_Closure)
+                 (const Temporal__Api__Taskqueue__V1__TaskQueueConfig__FairnessWeightOverridesEntry *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueConfig_Closure)
                  (const Temporal__Api__Taskqueue__V1__TaskQueueConfig *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__RateLimitConfig_Closure)
+                 (const Temporal__Api__Taskqueue__V1__RateLimitConfig *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__RateLimit_Closure)
+                 (const Temporal__Api__Taskqueue__V1__RateLimit *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig_Closure)
+                 (const Temporal__Api__Taskqueue__V1__ConcurrencyLimitConfig *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__ConcurrencyLimit_Closure)
+                 (const Temporal__Api__Taskqueue__V1__ConcurrencyLimit *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__ConfigMetadata_Closure)
+                 (const Temporal__Api__Taskqueue__V1__ConfigMetadata *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -478,7 +704,14 @@ extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_status__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_id_block__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_partition_metadata__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__rate_limit_config__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__rate_limit__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__concurrency_limit_config__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__concurrency_limit__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__config_metadata__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -15,6 +15,7 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "activity.pb-c.h"
+#include "batch.pb-c.h"
 #include "command.pb-c.h"
 #include "common.pb-c.h"
 #include "enums.pb-c.h"
@@ -131,6 +132,21 @@ typedef struct Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest 
 typedef struct Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest__Operation Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest__Operation;
 typedef struct Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse__Response Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse__Response;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry;
+typedef struct Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse;
+typedef struct Temporal__Api__Workflowservice__V1__StartBatchOperationRequest Temporal__Api__Workflowservice__V1__StartBatchOperationRequest;
+typedef struct Temporal__Api__Workflowservice__V1__StartBatchOperationResponse Temporal__Api__Workflowservice__V1__StartBatchOperationResponse;
+typedef struct Temporal__Api__Workflowservice__V1__StopBatchOperationRequest Temporal__Api__Workflowservice__V1__StopBatchOperationRequest;
+typedef struct Temporal__Api__Workflowservice__V1__StopBatchOperationResponse Temporal__Api__Workflowservice__V1__StopBatchOperationResponse;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest;
+typedef struct Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse;
+typedef struct Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest;
+typedef struct Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest;
@@ -1590,6 +1606,223 @@ struct  Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__EXECUTE_MULTI_OPERATION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor) \
     , 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate
+{
+  ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__RateLimit *rate_limit;
+  char *reason;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__RATE_LIMIT_UPDATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate
+{
+  ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__ConcurrencyLimit *concurrency_limit;
+  char *reason;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__CONCURRENCY_LIMIT_UPDATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  float value;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__SET_FAIRNESS_WEIGHT_OVERRIDES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *identity;
+  char *task_queue;
+  Temporal__Api__Enums__V1__TaskQueueType task_queue_type;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate *update_queue_rate_limit;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate *update_fairness_key_rate_limit_default;
+  size_t n_set_fairness_weight_overrides;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry **set_fairness_weight_overrides;
+  size_t n_unset_fairness_weight_overrides;
+  char **unset_fairness_weight_overrides;
+  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate *update_queue_concurrency_limit;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__TASK_QUEUE_TYPE__TASK_QUEUE_TYPE_UNSPECIFIED, NULL, NULL, 0,NULL, 0,NULL, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Taskqueue__V1__TaskQueueConfig *config;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_TASK_QUEUE_CONFIG_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor) \
+    , NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse
+{
+  ProtobufCMessage base;
+  size_t n_activity_task_queue_partitions;
+  Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata **activity_task_queue_partitions;
+  size_t n_workflow_task_queue_partitions;
+  Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata **workflow_task_queue_partitions;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_TASK_QUEUE_PARTITIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor) \
+    , 0,NULL, 0,NULL }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_TERMINATION_OPERATION = 10,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_SIGNAL_OPERATION = 11,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_CANCELLATION_OPERATION = 12,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_DELETION_OPERATION = 13,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_OPERATION = 14,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UNPAUSE_ACTIVITIES_OPERATION = 16,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_ACTIVITIES_OPERATION = 17,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UPDATE_ACTIVITY_OPTIONS_OPERATION = 18
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION__CASE)
+} Temporal__Api__Workflowservice__V1__StartBatchOperationRequest__OperationCase;
+
+struct  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *visibility_query;
+  char *job_id;
+  char *reason;
+  size_t n_executions;
+  Temporal__Api__Common__V1__WorkflowExecution **executions;
+  float max_operations_per_second;
+  size_t n_target_executions;
+  Temporal__Api__Common__V1__Execution **target_executions;
+  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest__OperationCase operation_case;
+  union {
+    Temporal__Api__Batch__V1__BatchOperationTermination *termination_operation;
+    Temporal__Api__Batch__V1__BatchOperationSignal *signal_operation;
+    Temporal__Api__Batch__V1__BatchOperationCancellation *cancellation_operation;
+    Temporal__Api__Batch__V1__BatchOperationDeletion *deletion_operation;
+    Temporal__Api__Batch__V1__BatchOperationReset *reset_operation;
+    Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *unpause_activities_operation;
+    Temporal__Api__Batch__V1__BatchOperationResetActivities *reset_activities_operation;
+    Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *update_activity_options_operation;
+  };
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_batch_operation_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0,NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflowservice__V1__StartBatchOperationResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_batch_operation_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__StopBatchOperationRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *job_id;
+  char *reason;
+  char *identity;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__StopBatchOperationResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__STOP_BATCH_OPERATION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *job_id;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__BatchOperationType operation_type;
+  char *job_id;
+  Temporal__Api__Enums__V1__BatchOperationState state;
+  Temporal__Api__Common__V1__Timestamp *start_time;
+  Temporal__Api__Common__V1__Timestamp *close_time;
+  int64_t total_operation_count;
+  int64_t complete_operation_count;
+  int64_t failure_operation_count;
+  char *identity;
+  char *reason;
+  char *query;
+  size_t n_executions;
+  Temporal__Api__Common__V1__Execution **executions;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_BATCH_OPERATION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNSPECIFIED, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, NULL, NULL, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  int32_t page_size;
+  ProtobufCBinaryData next_page_token;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_batch_operations_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, {0,NULL} }
+
+
+struct  Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse
+{
+  ProtobufCMessage base;
+  size_t n_operation_info;
+  Temporal__Api__Batch__V1__BatchOperationInfo **operation_info;
+  ProtobufCBinaryData next_page_token;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__LIST_BATCH_OPERATIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__list_batch_operations_response__descriptor) \
+    , 0,NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest
@@ -3648,6 +3881,243 @@ Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *
 void   temporal__api__workflowservice__v1__execute_multi_operation_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate methods */
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate         *message);
+/* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate methods */
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate         *message);
+/* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry methods */
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry         *message);
+/* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest methods */
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest         *message);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *
+       temporal__api__workflowservice__v1__update_task_queue_config_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__update_task_queue_config_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse methods */
+void   temporal__api__workflowservice__v1__update_task_queue_config_response__init
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse         *message);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__update_task_queue_config_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *
+       temporal__api__workflowservice__v1__update_task_queue_config_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__update_task_queue_config_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest methods */
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__init
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest         *message);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *
+       temporal__api__workflowservice__v1__list_task_queue_partitions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse methods */
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__init
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse         *message);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_task_queue_partitions_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *
+       temporal__api__workflowservice__v1__list_task_queue_partitions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_task_queue_partitions_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__StartBatchOperationRequest methods */
+void   temporal__api__workflowservice__v1__start_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest         *message);
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message);
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__start_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *
+       temporal__api__workflowservice__v1__start_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__start_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__StartBatchOperationResponse methods */
+void   temporal__api__workflowservice__v1__start_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse         *message);
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message);
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__start_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *
+       temporal__api__workflowservice__v1__start_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__start_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__StopBatchOperationRequest methods */
+void   temporal__api__workflowservice__v1__stop_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest         *message);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *
+       temporal__api__workflowservice__v1__stop_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__stop_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__StopBatchOperationResponse methods */
+void   temporal__api__workflowservice__v1__stop_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse         *message);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__stop_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *
+       temporal__api__workflowservice__v1__stop_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__stop_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest methods */
+void   temporal__api__workflowservice__v1__describe_batch_operation_request__init
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest         *message);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *
+       temporal__api__workflowservice__v1__describe_batch_operation_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__describe_batch_operation_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse methods */
+void   temporal__api__workflowservice__v1__describe_batch_operation_response__init
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse         *message);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__describe_batch_operation_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *
+       temporal__api__workflowservice__v1__describe_batch_operation_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__describe_batch_operation_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest methods */
+void   temporal__api__workflowservice__v1__list_batch_operations_request__init
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest         *message);
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message);
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_batch_operations_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *
+       temporal__api__workflowservice__v1__list_batch_operations_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_batch_operations_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse methods */
+void   temporal__api__workflowservice__v1__list_batch_operations_response__init
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse         *message);
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message);
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__list_batch_operations_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *
+       temporal__api__workflowservice__v1__list_batch_operations_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__list_batch_operations_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest methods */
 void   temporal__api__workflowservice__v1__reset_workflow_execution_request__init
                      (Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest         *message);
@@ -4339,6 +4809,51 @@ typedef void (*Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse
 typedef void (*Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__RateLimitUpdate *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__ConcurrencyLimitUpdate *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest__SetFairnessWeightOverridesEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__StartBatchOperationRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__StartBatchOperationResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__StartBatchOperationResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__StopBatchOperationRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__StopBatchOperationResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__StopBatchOperationResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *message,
                   void *closure_data);
@@ -4570,6 +5085,30 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                   const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
                                   Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse_Closure closure,
                                   void *closure_data);
+  void (*update_task_queue_config)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
+                                   Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse_Closure closure,
+                                   void *closure_data);
+  void (*list_task_queue_partitions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                     const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
+                                     Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse_Closure closure,
+                                     void *closure_data);
+  void (*start_batch_operation)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
+                                Temporal__Api__Workflowservice__V1__StartBatchOperationResponse_Closure closure,
+                                void *closure_data);
+  void (*stop_batch_operation)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                               const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
+                               Temporal__Api__Workflowservice__V1__StopBatchOperationResponse_Closure closure,
+                               void *closure_data);
+  void (*describe_batch_operation)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
+                                   Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse_Closure closure,
+                                   void *closure_data);
+  void (*list_batch_operations)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
+                                Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse_Closure closure,
+                                void *closure_data);
   void (*reset_workflow_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                    const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
                                    Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse_Closure closure,
@@ -4675,6 +5214,12 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## update_workflow_execution,\
       function_prefix__ ## poll_workflow_execution_update,\
       function_prefix__ ## execute_multi_operation,\
+      function_prefix__ ## update_task_queue_config,\
+      function_prefix__ ## list_task_queue_partitions,\
+      function_prefix__ ## start_batch_operation,\
+      function_prefix__ ## stop_batch_operation,\
+      function_prefix__ ## describe_batch_operation,\
+      function_prefix__ ## list_batch_operations,\
       function_prefix__ ## reset_workflow_execution,\
       function_prefix__ ## pause_activity_execution,\
       function_prefix__ ## unpause_activity_execution,\
@@ -4853,6 +5398,30 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
                                                                                    Temporal__Api__Workflowservice__V1__ExecuteMultiOperationResponse_Closure closure,
                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__update_task_queue_config(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_task_queue_partitions(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsResponse_Closure closure,
+                                                                                      void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__start_batch_operation(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__StartBatchOperationResponse_Closure closure,
+                                                                                 void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(ProtobufCService *service,
+                                                                                const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
+                                                                                Temporal__Api__Workflowservice__V1__StopBatchOperationResponse_Closure closure,
+                                                                                void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_batch_operation(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__DescribeBatchOperationResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_batch_operations(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__ListBatchOperationsResponse_Closure closure,
+                                                                                 void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
                                                                                     Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse_Closure closure,
@@ -5015,6 +5584,21 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__exec
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__execute_multi_operation_request__operation__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__execute_multi_operation_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__execute_multi_operation_response__response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__rate_limit_update__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__concurrency_limit_update__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_task_queue_config_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_queue_partitions_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__stop_batch_operation_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__stop_batch_operation_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_batch_operation_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_batch_operation_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_batch_operations_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_batch_operations_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_activity_execution_request__descriptor;

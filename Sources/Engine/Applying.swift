@@ -117,13 +117,14 @@ extension ExecutionMachine {
             injectedBugs: injectedBugs)
     }
 
-    private func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
+    func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
         -> ExecutionResult
     {
         switch command {
         // The cluster has level 7 a moment before the engine has.
         case .registerNamespace where !rules.readsStore, .updateNamespace where !rules.readsStore,
-            .delete where !rules.readsStore:
+            .delete where !rules.readsStore, .configureQueue where !rules.readsStore,
+            .startBatch where !rules.readsStore:
             throw .outdated
         case .start(let start): return try apply(start, &change)
         case .signal(let signal):
@@ -227,6 +228,19 @@ extension ExecutionMachine {
             return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
                 try run.changeOptions(request, &change)
             }
+        case .configureQueue(let settings):
+            try apply(settings, &change)
+            return .done
+        case .endCount(let end):
+            try apply(end, &change)
+            return .done
+        case .admit(let admission):
+            return try update(task(admission.run), &change) { run, change throws(ExecutionRejection) in
+                admission.onlyCounts ? run.countForLimit() : try run.admit(&change)
+            }
+        case .batchStep(let step):
+            try apply(step, &change)
+            return .done
         case .park(let park):
             return update(try task(park.run), &change) { run, _ in run.park(at: park.eventCount) }
         case .delete(let deletion):
@@ -242,6 +256,7 @@ extension ExecutionMachine {
             try apply(deletion, &change)
             return .done
         default:
+            entryIndex = change.index
             for component in components {
                 if let result = try component.apply(command, at: change.now, in: self) { return result }
             }

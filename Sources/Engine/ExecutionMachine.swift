@@ -24,6 +24,8 @@ public final class ExecutionMachine {
     public package(set) var namespaces = Namespaces()
     /// The namespace of the entry that is being applied. No entry reaches into another one.
     var scope: Namespace
+    /// Of the entry that a feature is applying.
+    package internal(set) var entryIndex: LogIndex = 0
     package let cache = RunCache()
     var remembered = RememberedRuns()
     /// Of the runs in the cache. Entries whose run has another deadline by now are passed over.
@@ -88,7 +90,7 @@ public final class ExecutionMachine {
             didChange(run, &change)
             if let successor = run.successor {
                 run.successor = nil
-                begin(successor, &change)
+                begin(successor, after: run, &change)
             }
         }
         let result = try body(run, &change)
@@ -102,6 +104,7 @@ public final class ExecutionMachine {
             run.functionEffects.removeAll(keepingCapacity: true)
         }
         noteOwner(of: run)
+        if run.state.slot != nil || run.countedSlot != nil || !run.freedSlots.isEmpty { countSlots(of: run, &change) }
         if !run.withdrawnActivities.isEmpty {
             change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
             run.withdrawnActivities = []
@@ -246,6 +249,7 @@ public final class ExecutionMachine {
     /// Whether the other machine has the same state, apart from the runs: which of them it has in memory is its own matter.
     public func hasSameState(as other: ExecutionMachine) -> Bool {
         runningCount == other.runningCount && byteCount == other.byteCount && resetPieces == other.resetPieces
+            && namespaces.all.map(\.slotCounts) == other.namespaces.all.map(\.slotCounts)
             && namespaces.all.map(\.record) == other.namespaces.all.map(\.record) && storedState == other.storedState
             && storedSettings == other.storedSettings && proposals == other.proposals
             && variables.hasSameState(as: other.variables)

@@ -14,6 +14,10 @@ public enum ExecutionEffect: Equatable, Sendable {
     case changed(LogIndex)
     case closed(LogIndex)
     case namespaceDeleted(Namespace.Number)
+    /// A queue has other settings, or a slot of its limit is free.
+    case queueChanged(Namespace.Number, QueueKind, String)
+    /// The run waits for a limit, or does so no more.
+    case admissionChanged(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
     case updateRejected(LogIndex, updateID: String, failure: [UInt8])
     /// The update has broken its workflow task; nothing is left of it.

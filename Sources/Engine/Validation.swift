@@ -69,7 +69,7 @@ public enum Validation {
                 "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
-        return name(start.requestID, "RequestId") ?? run(start) ?? event(start.byteCount)
+        return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start) ?? event(start.byteCount)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
@@ -108,12 +108,12 @@ public enum Validation {
             case .scheduleActivityTaskCommandAttributes(let asked):
                 (
                     .badScheduleActivityAttributes,
-                    event(metadata + asked.input.count + asked.header.count)
+                    priority(asked.priority) ?? event(metadata + asked.input.count + asked.header.count)
                 )
             case .startChildWorkflowExecutionCommandAttributes(let child):
                 (
                     .badStartChildExecutionAttributes,
-                    event(metadata + child.request.byteCount)
+                    priority(child.priority) ?? event(metadata + child.request.byteCount)
                 )
             case .continueAsNewWorkflowExecutionCommandAttributes(let next):
                 (.badContinueAsNewAttributes, event(next.request.byteCount))

@@ -75,14 +75,17 @@ extension Execution {
             activities[place].attempt == start.attempt,
             start.taskQueue.isEmpty || start.taskQueue.isExactly(activities[place].attributes.taskQueue?.name ?? "")
         else { throw .notFound("the activity task is gone") }
-        return .task(handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
+        return .task(try handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
     }
 
     private func handOut(
         activity place: Int, identity: String, requestID: String, _ change: borrowing Change
-    ) -> TaskToken {
+    ) throws(ExecutionRejection) -> TaskToken {
         let (index, now, check) = (change.index, change.now, makeTokenCheck(change))
+        let slot = try slot(for: activities[place], change.rules)
+        if let slot { space?.slotCounts.add(1, to: slot, isOfRuns: false) }
         activities.modify(place) {
+            $0.slot = slot
             $0.startedIndex = index
             $0.startedMilliseconds = now
             $0.heartbeatMilliseconds = now
@@ -105,9 +108,12 @@ extension Execution {
         var tokens: [TaskToken] = []
         for scheduledID in scheduledIDs {
             guard let place = activities.place(ofEvent: scheduledID), activities[place].isQueued else { continue }
+            if change.rules.readsStore, !mayBeginEagerly(activities[place]) { continue }
             left -= fixedByteCount + history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
-            tokens.append(handOut(activity: place, identity: identity, requestID: "\(change.index)", change))
+            if let token = try? handOut(activity: place, identity: identity, requestID: "\(change.index)", change) {
+                tokens.append(token)
+            }
         }
         change.effects.removeAll { effect in
             guard case .activityQueued(id.index, let scheduledID) = effect else { return false }
@@ -123,7 +129,8 @@ extension Execution {
 
     func returnActivity(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let place = try activity(ActivityTarget(token: token), change.rules)
-        activities.modify(place) { $0.startedIndex = 0 }
+        freeSlot(of: activities[place])
+        activities.modify(place) { ($0.startedIndex, $0.slot) = (0, nil) }
         let requestedID = activities[place].cancelRequestedEventID
         if requestedID > 0 {
             close(
@@ -238,6 +245,7 @@ extension Execution {
     ) {
         let activity = activities.remove(at: place)
         withdraw(activity)
+        freeSlot(of: activity)
         let start = Temporal.ActivityTaskStartedEventAttributes(
             scheduledEventID: activity.scheduledEventID, identity: activity.identity, requestID: activity.requestID,
             attempt: activity.attempt, lastFailure: activity.lastFailure)
@@ -268,7 +276,8 @@ extension Execution {
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false
-        activity.startedIndex = 0
+        freeSlot(of: activity)
+        (activity.startedIndex, activity.slot) = (0, nil)
         activity.isQueued = false
         activity.attemptMilliseconds = change.now + delay
         activity.endedMilliseconds = change.now

@@ -58,6 +58,9 @@ enum Target {
         case .advance(let advance): self = .own(advance.run)
         case .announceQuery(let query): self = .own(query.run)
         case .park(let park): self = .own(park.run)
+        case .admit(let admission): self = .own(admission.run)
+        case .batchStep(let step): self = step.subject.map(Self.init) ?? .none
+        case .configureQueue, .endCount, .startBatch, .endBatch: self = .none
         case .searchAttributes, .adoptFunctions, .resetPiece, .raiseLevel, .registerNamespace, .updateNamespace,
             .deleteNamespace:
             self = .none
@@ -100,6 +103,9 @@ extension ExecutionMachine {
     package func collectNeeds(
         of command: ExecutionCommand, in name: String, at milliseconds: Int64, _ needs: inout Needs
     ) {
+        if case .batchStep(let step) = command, let subject = step.subject {
+            return collectNeeds(of: subject, in: name, at: milliseconds, &needs)
+        }
         guard rules.readsStore, !cache.isComplete, let namespace = namespaces[name],
             let target = Target(command).name(in: namespace.number)
         else { return }
@@ -148,6 +154,7 @@ extension ExecutionMachine {
         switch command {
         case .advance: return run.receivers(of: run.state.outbox.lazy.compactMap(\.content))
         case .terminate, .delete: return run.receiversOfEnd
+        case .batchStep(let step): return step.subject.map { receivers(of: $0, run) } ?? []
         case .completeWorkflowTask(let completion):
             var (messages, isEnd): ([OutgoingMessage.Content], Bool) = ([], false)
             for command in completion.request.commands {

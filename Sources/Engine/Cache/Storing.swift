@@ -22,6 +22,7 @@ package struct StoredTotals {
     package var endedCounts: [WorkflowStatus: Int] = [:]
     package var oldestEnds: [Namespace.Number: Int64?] = [:]
     package var owners: [(run: LogIndex, owner: RunOwner)] = []
+    package var slots: [(namespace: Namespace.Number, slot: Slot, isOfRuns: Bool, count: Int)] = []
     package var firstDeadline: ExecutionMachine.Deadline?
 
     package init() {}
@@ -97,6 +98,9 @@ extension ExecutionMachine {
         }
         (endedCounts, firstUncachedDeadline) = (totals.endedCounts, totals.firstDeadline)
         namespaces.didPurge(leaving: totals.oldestEnds, at: .max)
+        for (number, slot, isOfRuns, count) in totals.slots {
+            namespaces[number: number]?.slotCounts.add(count, to: slot, isOfRuns: isOfRuns)
+        }
         for (run, owner) in totals.owners { owners.insert(run, of: owner) }
         for run in runs { take(run, isNewest: true) }
         remembered.restore(runs)
@@ -122,7 +126,7 @@ extension ExecutionMachine {
 
     private func take(_ run: Execution, isNewest: Bool) {
         run.space = namespaces[number: run.state.namespace]
-        run.knownOwner = run.activeOwner
+        (run.knownOwner, run.countedSlot) = (run.activeOwner, run.activeSlot)
         cache.insert(run, isNewest: isNewest)
         noteDeadline(of: run)
     }

@@ -100,7 +100,7 @@ extension ExecutionMachine {
         }
         let relation = ParentExecution(
             run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
-            root: parent.root)
+            root: parent.root, slots: parent.slotsForChildren)
         let start = ExecutionCommand.Start(
             runID: parent.makeRunID("child \(message.initiatedEventID)", change), request: request, parent: relation,
             former: change.former, function: message.function)

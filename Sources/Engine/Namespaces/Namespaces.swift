@@ -13,6 +13,10 @@ public final class Namespace {
     var oldestEndMilliseconds: Int64?
     var newestEndMilliseconds: Int64 = 0
 
+    package internal(set) var slotCounts = SlotCounts()
+    /// Of `record.queues`.
+    var settingsByteCount = 0
+
     init(_ record: NamespaceRecord) { self.record = record }
 
     public var number: Number { record.number }
@@ -46,6 +50,8 @@ public struct Namespaces {
     private(set) var highestNumber: Namespace.Number = 0
     /// Since the store was last given them.
     var changed: Set<Namespace.Number> = []
+    /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
+    package var mayBeCounting = true
     /// The earliest time at which a namespace has runs to delete.
     package private(set) var purgeMilliseconds: Int64?
 
@@ -69,6 +75,9 @@ public struct Namespaces {
     mutating func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
         self.highestNumber = highestNumber
         for record in records { if record.number == 0 { standard.record = record } else { insert(Namespace(record)) } }
+        for namespace in byNumber.values {
+            namespace.settingsByteCount = namespace.record.queues.reduce(0) { $0 + $1.encoded().count }
+        }
     }
 
     mutating func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
@@ -79,7 +88,7 @@ public struct Namespaces {
         }
         var record = try Self.checked(record)
         highestNumber += 1
-        record.number = highestNumber
+        (record.number, record.queues) = (highestNumber, [])
         insert(Namespace(record))
         changed.insert(record.number)
     }

@@ -27,6 +27,7 @@ extension ExecutionMachine {
         try requireChildren(of: base, before: finishID)
         try requireRoom(for: chain, request)
         var restored = base.restored(before: finishID, reset, change)
+        restored.slot = try base.slot(afterReplacing: newest)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
         if run(base.id.index) != nil {

@@ -45,6 +45,10 @@ public final class Execution {
     var signalIndex: Set<UTF8Key>?
     /// Attempts that waited for a worker and wait no more, until the machine has made effects of them.
     var withdrawnActivities: [Int64] = []
+    /// Of attempts that are over, until the machine has counted them.
+    var freedSlots: [Slot] = []
+    /// Under which the machine has counted it.
+    var countedSlot: Slot?
     package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespace)
 
     init(id: RunID, state: ExecutionState) {
@@ -196,6 +200,7 @@ public final class Execution {
     ) {
         append(attributes, change, links: links)
         notifyParentAndChildren(attributes)
+        endWait()
         state.status = status
         state.closedMilliseconds = change.now
         state.closedIndex = change.index
@@ -203,7 +208,10 @@ public final class Execution {
         state.historyByteCount = Int64(history.byteCount)
         state.workflowTask = nil
         if !activities.isEmpty {
-            for activity in activities { withdraw(activity) }
+            for activity in activities {
+                withdraw(activity)
+                freeSlot(of: activity)
+            }
             if change.rules.recordsDetails { state.abandonedActivities = Array(activities) }
             activities = PendingList()
         }

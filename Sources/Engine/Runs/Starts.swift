@@ -125,7 +125,10 @@ extension ExecutionMachine {
             delay = (schedule.next(after: change.now) ?? change.now) - change.now
         }
         let timeout = start.request.workflowExecutionTimeout.milliseconds
-        let isEager = start.request.requestEagerExecution && delay == 0
+        let isEager =
+            start.request.requestEagerExecution && delay == 0
+            && (!rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
+            && scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
         let state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,

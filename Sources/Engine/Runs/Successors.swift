@@ -27,7 +27,7 @@ final class Successor {
 }
 
 extension ExecutionMachine {
-    func begin(_ successor: Successor, _ change: inout Change) {
+    func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
         update(insert(successor.state, change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input
@@ -44,6 +44,7 @@ extension ExecutionMachine {
             }
             if !start.lastCompletionResult.isEmpty, isTooLarge { start.lastCompletionResult = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
+            if successor.initiator != .cronSchedule { run.inheritSlot(of: former) }
             run.scheduleWorkflowTask(&change)
             return .done
         }

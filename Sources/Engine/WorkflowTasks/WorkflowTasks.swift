@@ -39,6 +39,7 @@ extension Execution {
         // An update gets a task before the run's time has come. The delay continues if the worker rejects it.
         let isEarly = change.now < state.firstTaskMilliseconds
         if isEarly, !change.rules.discardsTasksSafely || !hasWaitingUpdates { return }
+        if state.firstTaskMilliseconds > 0, !takeSlot(isEarly: isEarly, change) { return }
         if isFunction { return beginFunction() }
         if !isEarly { state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly

@@ -1,0 +1,59 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The feature that has the progress of batch jobs.
+package protocol JobKeeper: Component {
+    func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool
+    /// - Parameter problem: why the step has failed.
+    func didTake(_ step: ExecutionCommand.BatchStep, problem: String?)
+}
+
+extension ExecutionCommand.BatchStep {
+    /// Its first command, which names the run.
+    var subject: ExecutionCommand? { commands.first.flatMap(Self.command) }
+
+    fileprivate static func command(_ bytes: [UInt8]) -> ExecutionCommand? {
+        let command = try? ExecutionCommand(stored: bytes)
+        return switch command {
+        case .terminate, .cancel, .signal, .delete, .reset, .unpauseActivity, .resetActivity, .activityOptions: command
+        default: nil
+        }
+    }
+}
+
+extension ExecutionMachine {
+    /// Of the entry that is being applied.
+    package var scopeNumber: Namespace.Number { scope.number }
+
+    /// One entry acts on the run and advances the job, so each happens once.
+    func apply(_ step: ExecutionCommand.BatchStep, _ change: inout Change) throws(ExecutionRejection) {
+        guard let keeper = components.lazy.compactMap({ $0 as? any JobKeeper }).first,
+            keeper.isNext(step, in: scope.number)
+        else { throw .outdated }
+        var problem = step.problem.isEmpty ? nil : step.problem
+        for command in step.commands.compactMap(ExecutionCommand.BatchStep.command) {
+            do throws(ExecutionRejection) {
+                if case .signal(let signal) = command, !step.firstRunID.isEmpty {
+                    _ = try find(signal.request.workflowExecution, chain: step.firstRunID)
+                }
+                _ = try perform(command, &change)
+            } catch {
+                if step.mayWait, error == .closing || error == .outdated { throw error }
+                problem = error.problem(of: command) ?? problem
+            }
+        }
+        keeper.didTake(step, problem: problem)
+    }
+}
+
+extension ExecutionRejection {
+    /// Nil: what the command was to end or to change is gone already.
+    fileprivate func problem(of command: ExecutionCommand) -> String? {
+        switch (self, command) {
+        case (.notFound(let reason), .signal), (.notFound(let reason), .reset): reason
+        case (.notFound, _): nil
+        case (.invalid(let reason), _), (.exhausted(let reason), _), (.precondition(let reason), _): reason
+        default: "the workflow was too busy"
+        }
+    }
+}

@@ -1,0 +1,108 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// Rates, weights and limits that operators set. They are a part of the record of their namespace.
+extension QueueSettings {
+    /// Task queues and workflow types of one namespace that have settings.
+    static let countMax = 1_000
+    /// Fairness keys of one task queue that have a configured weight.
+    static let weightCountMax = 1_000
+    /// The settings of all task queues and workflow types of a cluster.
+    static let byteCountMax = 8 << 20
+
+    /// Of what runs at once. Nil: there is none.
+    package var limit: Int? { config.queueConcurrencyLimit?.concurrencyLimit.map { Int($0.concurrentTasks) } }
+    package var limitPerKey: Int? { keyLimit.map { Int($0.concurrentTasks) } }
+    package var isLimited: Bool { limit != nil || keyLimit != nil }
+    package var tasksPerSecond: Double? { config.queueRateLimit?.rateLimit.map { Double($0.requestsPerSecond) } }
+
+    package var tasksPerSecondPerKey: Double? {
+        config.fairnessKeysRateLimitDefault?.rateLimit.map { Double($0.requestsPerSecond) }
+    }
+
+    package var holdsTasksBack: Bool { isLimited || tasksPerSecond != nil || tasksPerSecondPerKey != nil }
+
+    fileprivate mutating func apply(_ command: ExecutionCommand.ConfigureQueue, at milliseconds: Int64) {
+        let request = command.request
+        func metadata(_ reason: String) -> Temporal.ConfigMetadata {
+            .init(reason: reason, updateIdentity: request.identity, updateTime: .init(milliseconds: milliseconds))
+        }
+        if let update = request.updateQueueRateLimit {
+            config.queueRateLimit = .init(rateLimit: update.rateLimit, metadata: metadata(update.reason))
+        }
+        if let update = request.updateFairnessKeyRateLimitDefault {
+            config.fairnessKeysRateLimitDefault = .init(rateLimit: update.rateLimit, metadata: metadata(update.reason))
+        }
+        if let update = request.updateQueueConcurrencyLimit {
+            config.queueConcurrencyLimit = .init(
+                concurrencyLimit: update.concurrencyLimit, metadata: metadata(update.reason))
+        }
+        if let update = command.keyLimit {
+            keyLimit = update.concurrencyLimit
+            attribute = keyLimit == nil ? "" : command.attribute
+        }
+        for key in request.unsetFairnessWeightOverrides { config.fairnessWeightOverrides[key] = nil }
+        config.fairnessWeightOverrides.merge(request.setFairnessWeightOverrides) { $1 }
+    }
+
+    fileprivate func precedes(_ kind: QueueKind, _ name: String) -> Bool {
+        (self.kind.rawValue, UTF8Key(self.name)) < (kind.rawValue, UTF8Key(name))
+    }
+}
+
+extension Namespace {
+    package func settings(_ kind: QueueKind, _ name: String) -> QueueSettings? {
+        guard !record.queues.isEmpty, case (let place, true) = place(ofSettings: kind, name) else { return nil }
+        return record.queues[place]
+    }
+
+    fileprivate func place(ofSettings kind: QueueKind, _ name: String) -> (Int, isFound: Bool) {
+        let queues = record.queues
+        let place = queues.partitioningIndex { !$0.precedes(kind, name) }
+        return (place, place < queues.count && queues[place].kind == kind && queues[place].name.isExactly(name))
+    }
+}
+
+extension ExecutionMachine {
+    func apply(_ command: ExecutionCommand.ConfigureQueue, _ change: inout Change) throws(ExecutionRejection) {
+        let name = command.request.taskQueue
+        let old = scope.settings(command.kind, name) ?? QueueSettings(kind: command.kind, name: name, config: .init())
+        var new = old
+        new.apply(command, at: change.now)
+        if new.kind == .admission, !old.isLimited || !new.attribute.isExactly(old.attribute) {
+            (new.countingIndex, namespaces.mayBeCounting) = (change.index, true)
+        }
+        try keep(new, &change)
+    }
+
+    func apply(_ end: ExecutionCommand.EndCount, _ change: inout Change) throws(ExecutionRejection) {
+        guard var settings = scope.settings(.admission, end.type), settings.countingIndex == end.countingIndex else {
+            throw .outdated
+        }
+        settings.countingIndex = 0
+        try keep(settings, &change)
+    }
+
+    private func keep(_ settings: QueueSettings, _ change: inout Change) throws(ExecutionRejection) {
+        var queues = scope.record.queues
+        let (place, isFound) = scope.place(ofSettings: settings.kind, settings.name)
+        var addedByteCount = isFound ? -queues.remove(at: place).encoded().count : 0
+        if settings.holdsTasksBack || !settings.config.fairnessWeightOverrides.isEmpty {
+            queues.insert(settings, at: place)
+            addedByteCount += settings.encoded().count
+        }
+        guard settings.config.fairnessWeightOverrides.count <= QueueSettings.weightCountMax else {
+            throw .invalid("a task queue may have \(QueueSettings.weightCountMax) fairness weights: unset some")
+        }
+        let byteCount = namespaces.all.reduce(addedByteCount) { $0 + $1.settingsByteCount }
+        guard queues.count <= QueueSettings.countMax, byteCount <= QueueSettings.byteCountMax else {
+            throw .precondition(
+                "'\(settings.name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "
+                    + "and a cluster \(QueueSettings.byteCountMax) bytes of them. Remove some")
+        }
+        scope.record.queues = queues
+        scope.settingsByteCount += addedByteCount
+        namespaces.changed.insert(scope.number)
+        change.effects.append(.queueChanged(scope.number, settings.kind, settings.name))
+    }
+}

@@ -1,0 +1,117 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// What limits count in one namespace: the attempts of activities that workers have, and the runs of limited types. It follows from
+/// the states of all runs, also of those that are only in the store.
+package struct SlotCounts: Equatable {
+    package struct Name: Hashable, Sendable {
+        package let isOfRuns: Bool
+        package let queue: UTF8Key
+        /// Nil: the whole queue.
+        package let key: UTF8Key?
+
+        package init(isOfRuns: Bool, queue: String, key: String? = nil) {
+            (self.isOfRuns, self.queue, self.key) = (isOfRuns, UTF8Key(queue), key.map(UTF8Key.init))
+        }
+    }
+
+    /// Task queues, workflow types, fairness keys and values of attributes for which something runs in one namespace. What would be
+    /// a further one waits if a limit applies to it, and is otherwise not counted.
+    static let nameCountMax = 100_000
+
+    private var running: [Name: Int] = [:]
+    /// Runs, by their type.
+    package private(set) var waiting: [UTF8Key: Int] = [:]
+
+    package subscript(name: Name) -> Int { running[name] ?? 0 }
+
+    package var isFull: Bool { running.count >= Self.nameCountMax }
+
+    package mutating func add(_ count: Int, to slot: Slot, isOfRuns: Bool) {
+        guard !slot.isAwaited else { return waiting.add(count, to: UTF8Key(slot.queue)) }
+        running.add(count, to: Name(isOfRuns: isOfRuns, queue: slot.queue))
+        running.add(count, to: Name(isOfRuns: isOfRuns, queue: slot.queue, key: slot.key))
+    }
+
+    /// Whether one more may run.
+    /// - Parameters:
+    ///   - key: nil asks only for the limit of the whole queue.
+    ///   - promised: so many are about to run.
+    package func hasRoom(_ settings: QueueSettings, key: String?, promised: Int = 0) -> Bool {
+        guard settings.countingIndex == 0 else { return false }
+        guard let limit = key == nil ? settings.limit : settings.limitPerKey else { return true }
+        let count = self[Name(isOfRuns: settings.kind == .admission, queue: settings.name, key: key)]
+        return count + promised < limit && (count > 0 || !isFull || key == nil)
+    }
+
+    func hasRoom(_ settings: QueueSettings, for slot: Slot) -> Bool {
+        hasRoom(settings, key: nil) && hasRoom(settings, key: slot.key)
+    }
+}
+
+extension Slot {
+    package var isAwaited: Bool { waitingMilliseconds != 0 }
+}
+
+extension Dictionary where Value == Int {
+    /// A key without a count goes.
+    package mutating func add(_ count: Int, to key: Key) {
+        guard let place = index(forKey: key) else {
+            self[key] = count
+            return
+        }
+        values[place] += count
+        if values[place] == 0 { remove(at: place) }
+    }
+}
+
+extension Execution {
+    /// For the store, which keeps the counts.
+    package var slots: [(slot: Slot, isOfRuns: Bool)] {
+        activities.compactMap { $0.slot.map { ($0, false) } } + (activeSlot.map { [($0, true)] } ?? [])
+    }
+
+    var activeSlot: Slot? { isRunning ? state.slot : nil }
+
+    // MARK: - Activities
+
+    /// Nil: the attempt is not counted.
+    func slot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
+        guard rules.readsStore, let space else { return nil }
+        let slot = Slot(
+            queue: activity.attributes.taskQueue?.name ?? "",
+            key: priority(activity.attributes.priority).fairnessKey.text)
+        guard let settings = space.settings(.activity, slot.queue), settings.isLimited else {
+            return space.slotCounts.isFull ? nil : slot
+        }
+        guard space.slotCounts.hasRoom(settings, for: slot) else {
+            throw .exhausted("the task queue '\(slot.queue)' runs as many activities as it may")
+        }
+        return settings.keyLimit == nil && space.slotCounts.isFull ? Slot(queue: slot.queue) : slot
+    }
+
+    /// The attempt that was under way is over.
+    func freeSlot(of activity: PendingActivity) { if let slot = activity.slot { freedSlots.append(slot) } }
+}
+
+extension ExecutionMachine {
+    /// Brings the counts up to a run that has changed.
+    func countSlots(of run: Execution, _ change: inout Change) {
+        guard let space = run.space else { return }
+        func free(_ slot: Slot, _ kind: QueueKind) {
+            space.slotCounts.add(-1, to: slot, isOfRuns: kind == .admission)
+            guard !slot.isAwaited, space.settings(kind, slot.queue)?.isLimited == true else { return }
+            change.effects.append(.queueChanged(space.number, kind, slot.queue))
+        }
+        for slot in run.freedSlots { free(slot, .activity) }
+        run.freedSlots.removeAll()
+        let slot = run.activeSlot
+        guard slot != run.countedSlot else { return }
+        if let slot { space.slotCounts.add(1, to: slot, isOfRuns: true) }
+        if let former = run.countedSlot { free(former, .admission) }
+        if slot?.isAwaited == true || run.countedSlot?.isAwaited == true {
+            change.effects.append(.admissionChanged(run.id.index))
+        }
+        run.countedSlot = slot
+    }
+}

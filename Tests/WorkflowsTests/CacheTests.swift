@@ -111,6 +111,7 @@ final class CacheTests: XCTestCase {
             ("count(*) FROM run_tasks", present.filter(\.isRunning).reduce(0) { $0 + $1.taskRows.count }),
             ("count(due_ms) FROM run_states", present.count { $0.wakeMilliseconds != nil }),
             ("count(owner) FROM run_states", present.count { $0.activeOwner != nil }),
+            ("sum(count) FROM slot_counts", present.reduce(0) { $0 + $1.slots.count }),
             ("count(*) FROM run_states", present.count),
             ("count(DISTINCT run) FROM run_events", present.count),
             ("sum(count) FROM run_counts", present.count),

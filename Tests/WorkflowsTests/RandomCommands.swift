@@ -50,7 +50,8 @@ final class RandomCommands {
         case 0..<3: return .own(startFunction())
         case 3..<5: (command, namespace) = (changeNamespace(), one("", "shop"))
         case 5..<13: (command, namespace) = (start(), one("", "", "shop"))
-        case 13..<30: command = run.map(request) ?? start()
+        case 13..<16: command = changeLimits(of: run)
+        case 16..<30: command = run.map(request) ?? start()
         default:
             guard let run else { return .own(startFunction()) }
             if run.isFunction, draw(8) > 0, run.activities.isEmpty || draw(2) == 0 { return .own(execute(run)) }
@@ -70,6 +71,18 @@ final class RandomCommands {
             ? .deleteNamespace(.init()) : .updateNamespace(.init(retentionMilliseconds: one(-1, 2_000, 20_000)))
     }
 
+    private func changeLimits(of run: Execution?) -> ExecutionCommand {
+        if let counted = run?.space?.settings(.admission, "a"), counted.countingIndex > 0 {
+            return one(
+                .endCount(.init(type: "a", countingIndex: counted.countingIndex)),
+                .admit(.init(run: run?.id.index ?? 0, onlyCounts: true)))
+        }
+        let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
+            concurrencyLimit: one(nil, .init(concurrentTasks: 2)))
+        let (kind, name): (QueueKind, String) = one((.admission, "a"), (.activity, "q"))
+        return .configureQueue(.init(kind: kind, request: .init(taskQueue: name, updateQueueConcurrencyLimit: update)))
+    }
+
     private func signal(_ execution: Temporal.WorkflowExecution) -> Temporal.SignalWorkflowExecutionRequest {
         .init(workflowExecution: execution, signalName: "s", input: bytes, requestID: "s\(draw(30))")
     }
@@ -86,6 +99,7 @@ final class RandomCommands {
         request.workflowIDReusePolicy = reuse
         request.workflowIDConflictPolicy = one(.fail, .useExisting, .terminateExisting)
         request.retryPolicy = retry
+        request.priority = Temporal.Priority(priorityKey: one(0, 1), fairnessKey: one("", "k")).encoded()
         if draw(4) == 0 { request.workflowRunTimeout = duration }
         if draw(10) == 0 { request.cronSchedule = "@every 2s" }
         var start = ExecutionCommand.Start(runID: "run \(count)", request: request)
@@ -137,6 +151,7 @@ final class RandomCommands {
 
     private func work(on run: Execution) -> ExecutionCommand {
         let index = run.id.index
+        if run.waitsForLimit { return .admit(.init(run: index)) }
         if run.state.workflowTask == nil || draw(3) == 0, let activity = one(of: Array(run.activities)) {
             guard activity.startedIndex > 0 else {
                 return .startActivity(

@@ -149,7 +149,7 @@ extension WorkflowSummary {
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds,
             checkpointCount: UInt32(clamping: checkpointCount),
-            stalled: swift?.stalled ?? "")
+            stalled: run.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "")
     }
 }
 

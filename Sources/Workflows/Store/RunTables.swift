@@ -31,9 +31,12 @@ package enum RunTables {
         CREATE TABLE IF NOT EXISTS run_events (run INTEGER NOT NULL, first_event INTEGER NOT NULL, events BLOB NOT NULL);
         CREATE UNIQUE INDEX IF NOT EXISTS events_by_run ON run_events (run, first_event);
         CREATE TABLE IF NOT EXISTS run_tasks (
-            namespace INTEGER, queue TEXT, kind INTEGER, due_ms INTEGER, run INTEGER, event INTEGER,
-            attempt INTEGER NOT NULL, priority INTEGER NOT NULL, poll TEXT, token BLOB,
-            PRIMARY KEY (namespace, queue, kind, due_ms, run, event)) WITHOUT ROWID;
+            namespace INTEGER, queue TEXT, kind INTEGER, priority INTEGER, fairness_key TEXT, due_ms INTEGER, run INTEGER,
+            event INTEGER, attempt INTEGER NOT NULL, weight INTEGER NOT NULL, poll TEXT, token BLOB,
+            PRIMARY KEY (namespace, queue, kind, priority, fairness_key, due_ms, run, event)) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS slot_counts (
+            namespace INTEGER, kind INTEGER, queue TEXT, key TEXT, count INTEGER NOT NULL,
+            PRIMARY KEY (namespace, kind, queue, key)) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS run_counts (
             namespace INTEGER, type TEXT, status INTEGER, count INTEGER NOT NULL, PRIMARY KEY (namespace, type, status)) WITHOUT ROWID;
         """

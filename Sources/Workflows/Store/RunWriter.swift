@@ -17,6 +17,7 @@ package struct RunWriter {
     private let database: StateDatabase
     private let indexes: [any RunIndex.Type]
     private var counts: [Counted: Int64] = [:]
+    private var slots = SlotRows()
     /// Of the ended runs that it has deleted.
     private(set) var deletedCounts: [WorkflowStatus: Int] = [:]
 
@@ -37,8 +38,10 @@ package struct RunWriter {
         }
         let isActive = state.status == .running || !state.outbox.isEmpty
         let run = isActive ? view(of: state, stored) : nil
-        try replace(
-            old.flatMap { $0.status == .running ? view(of: $0, stored).taskRows : nil } ?? [], by: run?.taskRows ?? [])
+        let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
+        try replace(former?.taskRows ?? [], by: run?.taskRows ?? [])
+        slots.add(-1, forSlotsOf: former)
+        slots.add(1, forSlotsOf: run)
         if old?.status != state.status {
             if let old { count(old, -1) }
             count(state, 1)
@@ -68,6 +71,8 @@ package struct RunWriter {
     private static let changingColumns = """
         event_count = ?, history_bytes = ?, checkpoint_count = ?, due_ms = ?, owner = ?, owner_incarnation = ?, remembered = ?, state = ?
         """
+    private static let taskKey = "namespace, queue, kind, priority, fairness_key, due_ms, run, event"
+    private static let taskDeletion = "DELETE FROM run_tasks WHERE (\(taskKey)) = (?, ?, ?, ?, ?, ?, ?, ?)"
     private static let insertion = "INSERT INTO run_states VALUES (?\(String(repeating: ", ?", count: 24)))"
     private static let change = "UPDATE run_states SET \(changingColumns) WHERE run = ?"
     private static let ending =
@@ -108,12 +113,11 @@ package struct RunWriter {
         let kept = old.isEmpty || new.isEmpty ? [] : Set(old).intersection(new)
         for row in old where kept.isEmpty || !kept.contains(row) {
             try database.execute(
-                "DELETE FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND due_ms = ? AND run = ? AND event = ?",
-                row.key)
+                Self.taskDeletion, row.key)
         }
         for row in new where kept.isEmpty || !kept.contains(row) {
             try database.execute(
-                "INSERT OR REPLACE INTO run_tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row.key + row.content)
+                "INSERT OR REPLACE INTO run_tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row.key + row.content)
         }
     }
 
@@ -139,6 +143,7 @@ package struct RunWriter {
                 "DELETE FROM run_counts WHERE namespace = ? AND type = ? AND status = ? AND count = 0", key)
         }
         counts = [:]
+        try slots.write(to: database)
     }
 
     // MARK: - Deleting
@@ -168,12 +173,13 @@ package struct RunWriter {
             try delete("namespace = ?", [.integer(number)], &budget)
             guard !budget.isSpent else { return }
             try database.execute(
-                """
-                DELETE FROM run_tasks WHERE (namespace, queue, kind, due_ms, run, event) IN
-                (SELECT namespace, queue, kind, due_ms, run, event FROM run_tasks WHERE namespace = ? LIMIT ?)
-                """, .integer(number), .integer(Int64(10 * budget.runCount)))
+                "DELETE FROM run_tasks WHERE (\(Self.taskKey)) IN (SELECT \(Self.taskKey) FROM run_tasks WHERE namespace = ? LIMIT ?)",
+                .integer(number), .integer(Int64(10 * budget.runCount)))
             budget.runCount -= 1 + Int(try database.number("SELECT changes()")) / 10
-            if !budget.isSpent { try database.execute("DELETE FROM namespaces WHERE number = ?", .integer(number)) }
+            guard !budget.isSpent else { return }
+            try slots.write(to: database)
+            try database.execute("DELETE FROM slot_counts WHERE namespace = ?", .integer(number))
+            try database.execute("DELETE FROM namespaces WHERE number = ?", .integer(number))
         }
     }
 

@@ -28,33 +28,58 @@ struct StoredTask: Hashable {
     let queue: TaskQueueKey
     let position: TaskPosition
     let attempt: Int32
-    /// 0: none was given.
-    let priorityKey: Int32
+    let priority: TaskPriority
 
     var task: QueuedTask {
-        queue.kind == .workflow
-            ? .workflow(position.run) : .activity(position.run, scheduledEventID: position.scheduledEventID)
+        switch queue.kind {
+        case .workflow: .workflow(position.run)
+        case .activity: .activity(position.run, scheduledEventID: position.scheduledEventID)
+        case .admission: .admission(position.run)
+        }
     }
 
-    /// The tasks of the queue from `first` on, in order.
-    static func read(_ queue: TaskQueueKey, from first: TaskPosition, count: Int, in database: StateDatabase)
-        throws(StorageError) -> [Self]
-    {
-        var tasks: [Self] = []
+    func sharesLane(with other: StoredTask) -> Bool {
+        queue == other.queue && priority.level == other.priority.level
+            && priority.fairnessKey == other.priority.fairnessKey
+    }
+
+    /// The tasks of a lane from `first` on, in order.
+    static func read(
+        _ queue: TaskQueueKey, level: Int32, key: UTF8Key, from first: TaskPosition, count: Int,
+        in database: StateDatabase
+    ) throws(StorageError) -> [Self] {
+        var (tasks, priority): ([Self], TaskPriority) = ([], TaskPriority())
+        (priority.level, priority.fairnessKey) = (level, key)
         try database.each(
             """
-            SELECT due_ms, run, event, attempt, priority FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?
-            AND (due_ms, run, event) >= (?, ?, ?) ORDER BY due_ms, run, event LIMIT ?
-            """, queue.values + first.values + [.integer(Int64(count))]
+            SELECT due_ms, run, event, attempt, weight FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?
+            AND priority = ? AND fairness_key = ? AND (due_ms, run, event) >= (?, ?, ?) ORDER BY due_ms, run, event LIMIT ?
+            """, queue.values + priority.values + first.values + [.integer(Int64(count))]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
+            priority.weight = TaskPriority.clamped(Float(row.integer(4)) / 1_000)
             tasks.append(
-                Self(
-                    queue: queue, position: position, attempt: Int32(clamping: row.integer(3)),
-                    priorityKey: Int32(clamping: row.integer(4))))
+                Self(queue: queue, position: position, attempt: Int32(clamping: row.integer(3)), priority: priority))
         }
         return tasks
+    }
+
+    /// The fairness keys that have tasks, from `first` on. Each takes one seek.
+    static func keys(_ queue: TaskQueueKey, level: Int32, from first: UTF8Key, count: Int, in database: StateDatabase)
+        throws(StorageError) -> [UTF8Key]
+    {
+        var keys: [UTF8Key] = []
+        while keys.count < count,
+            let key = try database.first(
+                """
+                SELECT fairness_key FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND priority = ?
+                AND fairness_key \(keys.isEmpty ? ">=" : ">") ? ORDER BY fairness_key LIMIT 1
+                """, queue.values + [.integer(Int64(level)), .text((keys.last ?? first).text)], { UTF8Key($0.text(0)) })
+        {
+            keys.append(key)
+        }
+        return keys
     }
 
     static func backlog(of queue: TaskQueueKey, in database: StateDatabase) throws(StorageError) -> Backlog {
@@ -62,7 +87,7 @@ struct StoredTask: Hashable {
         try database.each(
             "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?", queue.values
         ) {
-            backlog.add(priorityKey: Int32(clamping: $0.integer(0)), dueMilliseconds: $0.integer(1))
+            backlog.add(level: Int32(clamping: $0.integer(0)), dueMilliseconds: $0.integer(1))
         }
         return backlog
     }
@@ -79,19 +104,12 @@ struct Backlog {
         }
     }
 
-    /// Of tasks without a priority.
-    static let defaultPriorityKey: Int32 = 3
-    /// Priorities that the description of a task queue lists.
-    private static let priorityCountMax = 100
-
     private(set) var all = Part()
-    private(set) var byPriority = [defaultPriorityKey: Part()]
+    private(set) var byPriority = [TaskPriority.standardLevel: Part()]
 
-    mutating func add(priorityKey: Int32, dueMilliseconds: Int64) {
+    mutating func add(level: Int32, dueMilliseconds: Int64) {
         all.add(dueMilliseconds)
-        let key = priorityKey == 0 ? Self.defaultPriorityKey : priorityKey
-        guard byPriority.count <= Self.priorityCountMax || byPriority[key] != nil else { return }
-        byPriority[key, default: Part()].add(dueMilliseconds)
+        byPriority[level, default: Part()].add(dueMilliseconds)
     }
 }
 
@@ -109,7 +127,10 @@ struct HandOut: Sendable {
         var found: [Self] = []
         for namespace in namespaces {
             try database.each(
-                "SELECT poll, token FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND due_ms >= ? LIMIT ?",
+                """
+                SELECT poll, token FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0
+                AND fairness_key = '' AND due_ms >= ? LIMIT ?
+                """,
                 [
                     .integer(Int64(namespace)), .integer(milliseconds),
                     .integer(Int64(RecentTasks.countMax - found.count)),
@@ -130,10 +151,22 @@ struct TaskRow: Hashable {
     let content: [StateValue]
 }
 
+extension TaskRow {
+    fileprivate init(_ task: StoredTask) {
+        let thousandths = Int64((task.priority.weight * 1_000).rounded())
+        key = task.queue.values + task.priority.values + task.position.values
+        content = [.integer(Int64(task.attempt)), .integer(thousandths), .null, .null]
+    }
+}
+
 extension TaskQueueKey {
     fileprivate var values: [StateValue] {
-        [.integer(Int64(namespace)), .text(name), .integer(kind == .workflow ? 0 : 1)]
+        [.integer(Int64(namespace)), .text(name), .integer(Int64(kind.rawValue))]
     }
+}
+
+extension TaskPriority {
+    fileprivate var values: [StateValue] { [.integer(Int64(level)), .text(fairnessKey.text)] }
 }
 
 extension Execution {
@@ -148,7 +181,7 @@ extension Execution {
             queue: workflowQueue,
             position: TaskPosition(
                 dueMilliseconds: task.scheduledMilliseconds, run: id.index, scheduledEventID: task.scheduledEventID),
-            attempt: task.attempt, priorityKey: priorityKey())
+            attempt: task.attempt, priority: priority())
     }
 
     func waitingTask(_ activity: PendingActivity) -> StoredTask? {
@@ -158,37 +191,45 @@ extension Execution {
             position: TaskPosition(
                 dueMilliseconds: activity.attemptMilliseconds, run: id.index,
                 scheduledEventID: activity.scheduledEventID),
-            attempt: activity.attempt, priorityKey: priorityKey(activity.attributes.priority))
+            attempt: activity.attempt, priority: priority(activity.attributes.priority))
     }
 
     func waitingTask(_ task: QueuedTask) -> StoredTask? {
         switch task {
         case .workflow: waitingWorkflowTask
         case .activity(_, let id): activities.element(ofEvent: id).flatMap(waitingTask)
+        case .admission: waitingAdmission
         case .query: nil
         }
     }
 
-    func priorityKey(_ own: [UInt8] = []) -> Int32 {
-        let priority = state.request.priority + own
-        return priority.isEmpty ? 0 : (try? Temporal.Priority(decoding: priority))?.priorityKey ?? 0
+    /// The value of the limit's attribute takes the place of the fairness key.
+    private var waitingAdmission: StoredTask? {
+        guard waitsForLimit, let slot = state.slot else { return nil }
+        var priority = priority()
+        (priority.fairnessKey, priority.weight) = (UTF8Key(slot.key), 1)
+        return StoredTask(
+            queue: TaskQueueKey(state.namespace, name: slot.queue, kind: .admission),
+            position: TaskPosition(dueMilliseconds: slot.waitingMilliseconds, run: id.index, scheduledEventID: 0),
+            attempt: 0, priority: priority)
     }
 
     var taskRows: [TaskRow] {
-        guard state.workflowTask != nil || !activities.isEmpty else { return [] }
-        var rows = ([waitingWorkflowTask] + activities.map(waitingTask)).compactMap { $0 }.map {
-            TaskRow(
-                key: $0.queue.values + $0.position.values,
-                content: [.integer(Int64($0.attempt)), .integer(Int64($0.priorityKey)), .null, .null])
+        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit else { return [] }
+        var rows = ([waitingWorkflowTask, waitingAdmission] + activities.map(waitingTask)).compactMap {
+            $0.map(TaskRow.init)
         }
         func add(_ token: TaskToken, _ requestID: String, _ milliseconds: Int64) {
             let poll = RecentTasks.poll(of: requestID)
             guard token.startedIndex > 0, !poll.isEmpty else { return }
             let position = TaskPosition(
                 dueMilliseconds: milliseconds, run: id.index, scheduledEventID: token.scheduledEventID)
+            let lane: [StateValue] = [
+                .integer(Int64(state.namespace)), .text(""), .integer(HandOut.kind), .integer(0), .text(""),
+            ]
             rows.append(
                 TaskRow(
-                    key: [.integer(Int64(state.namespace)), .text(""), .integer(HandOut.kind)] + position.values,
+                    key: lane + position.values,
                     content: [.integer(0), .integer(0), .text(poll), .bytes(token.encoded())]))
         }
         if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }

@@ -112,7 +112,7 @@ final class PendingQueries {
             let position = TaskPosition(
                 dueMilliseconds: dispatcher.group.milliseconds, run: run.id.index, scheduledEventID: 0)
             let task = StoredTask(
-                queue: run.workflowQueue, position: position, attempt: 1, priorityKey: run.priorityKey())
+                queue: run.workflowQueue, position: position, attempt: 1, priority: run.priority())
             dispatcher.enqueue(.query(number), task, of: run, mayStick: mayStick)
         }
     }

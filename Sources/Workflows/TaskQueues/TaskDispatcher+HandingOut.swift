@@ -31,7 +31,7 @@ extension TaskDispatcher {
         // The entry refuses a task that is out of date, and has brought its run into memory by then.
         let run = entry.stored.position.run
         guard let task = isUncached(run) ? entry.stored : engine.run(run)?.waitingTask(entry.task) else { return false }
-        guard task.queue == entry.stored.queue else {
+        guard task.sharesLane(with: entry.stored) else {
             enqueue(entry.task)
             return false
         }
@@ -48,7 +48,7 @@ extension TaskDispatcher {
                     run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
                     requestID: requestID,
                     taskQueue: task.queue.name))
-        propose(command, requestID, for: poller) { [weak self] isKnown in
+        propose(command, requestID, for: poller, release: promise(task)) { [weak self] isKnown in
             guard let self else { return }
             if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
             if isKnown { pollAgain(poller) }
@@ -57,17 +57,24 @@ extension TaskDispatcher {
     }
 
     /// The poller gets the task when the entry is applied.
-    /// - Parameter orElse: called when it has got nothing; `isKnown`: the poller still waits, because the task is somebody else's or
-    ///   over.
+    /// - Parameters:
+    ///   - release: of the promise that a limited queue has made.
+    ///   - orElse: called when it has got nothing; `isKnown`: the poller still waits, because the task is somebody else's or over.
     private func propose(
-        _ command: ExecutionCommand, _ requestID: String, for poller: Poller,
+        _ command: ExecutionCommand, _ requestID: String, for poller: Poller, release: (() -> Void)? = nil,
         orElse: @escaping (_ isKnown: Bool) -> Void
     ) {
         offered[requestID] = .waiting(poller)
         poller.isOffered = false
         poller.isReclaiming = if case .reclaimTask = command { true } else { false }
         group.propose(command) { [weak self] result in
-            guard let self, offered.removeValue(forKey: requestID) != nil else { return }
+            release?()
+            guard let self else { return }
+            guard offered.removeValue(forKey: requestID) != nil else {
+                // Until now the task has counted twice.
+                if release != nil, let queue = queues[poller.key] { match(queue) }
+                return
+            }
             switch result {
             case .success: orElse(true)
             case .failure(let error):
@@ -96,11 +103,38 @@ extension TaskDispatcher {
         _ command: ExecutionCommand, in namespace: String = "",
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
+        let command = entries.isEmpty ? command : withoutOvertaking(command, in: namespace)
         let offers = takeOffers(for: command, in: namespace)
         guard !offers.isEmpty else { return group.propose(command, in: namespace, completion: completion) }
         group.propose(command, offers: offers, in: namespace) { [self] result in
             settle(offers, isKnown: (try? result.get()) != nil)
             completion(result)
+        }
+    }
+
+    /// A worker takes no task eagerly while a more urgent one waits in the same queue.
+    private func withoutOvertaking(_ command: ExecutionCommand, in name: String) -> ExecutionCommand {
+        func overtakes(_ queue: Temporal.TaskQueue?, _ kind: TaskQueueKey.Kind, _ priority: TaskPriority) -> Bool {
+            let key = TaskQueueKey(engine.namespaces[name]?.number ?? .max, name: queue?.name ?? "", kind: kind)
+            return queues[key]?.hasTasks(moreUrgentThan: priority.level) == true
+        }
+        switch command {
+        case .start(var start) where start.request.requestEagerExecution:
+            start.request.requestEagerExecution = !overtakes(
+                start.request.taskQueue, .workflow, TaskPriority(start.request.priority))
+            return .start(start)
+        case .completeWorkflowTask(var completion):
+            guard let run = engine.run(completion.token.run) else { return command }
+            for (place, asked) in completion.request.commands.enumerated() {
+                guard case .scheduleActivityTaskCommandAttributes(var activity) = asked.attributes,
+                    activity.requestEagerExecution,
+                    overtakes(activity.taskQueue, .activity, run.priority(activity.priority))
+                else { continue }
+                activity.requestEagerExecution = false
+                completion.request.commands[place].attributes = .scheduleActivityTaskCommandAttributes(activity)
+            }
+            return .completeWorkflowTask(completion)
+        default: return command
         }
     }
 

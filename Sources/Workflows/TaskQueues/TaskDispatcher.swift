@@ -61,6 +61,7 @@ final class TaskDispatcher {
         term = leading
         if wasLeading { stepDown() }
         knowsAllQueues = engine.runningCount == 0
+        if isLeading { resumeAdmissions() }
     }
 
     /// The new leader has the tasks. The workers find it by themselves.
@@ -74,7 +75,7 @@ final class TaskDispatcher {
     private func drop(_ old: [TaskQueue]) -> [Poller] {
         for queue in old {
             queue.timer?.cancel()
-            while let entry = queue.first { remove(entry.task) }
+            for entry in queue.entries { remove(entry.task) }
             pollerCount -= queue.pollers.count
             queues[queue.key] = nil
         }
@@ -104,6 +105,10 @@ final class TaskDispatcher {
                 withdraw(.workflow(token.run))
                 withdraw(.activity(token.run, scheduledEventID: token.scheduledEventID))
             case .closed(let index): withdraw(.workflow(index))
+            case .admissionChanged(let index): followAdmission(of: index)
+            case .queueChanged(let namespace, let kind, let name):
+                followSettings(
+                    of: TaskQueueKey(namespace, name: name, kind: .init(rawValue: kind.rawValue) ?? .workflow))
             case .changed(let index): queries.runChanged(index)
             case .queriesAnswered(_, let results): queries.answer(results)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
@@ -146,9 +151,11 @@ final class TaskDispatcher {
     /// Whether only the store knows the run.
     func isUncached(_ run: LogIndex) -> Bool { engine.cache[run] == nil && !engine.cache.isAbsent(.index(run)) }
 
-    /// The queue of the worker that has the run in its cache, as long as that worker polls.
+    /// The queue of the worker that has the run in its cache, as long as that worker polls and no more urgent task waits for it.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
-        guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty else { return nil }
+        guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty,
+            entries.isEmpty || queues[run.workflowQueue]?.hasTasks(moreUrgentThan: run.priority().level) != true
+        else { return nil }
         let key = TaskQueueKey(run.state.namespace, name: name, kind: .workflow)
         return isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds)) ? key : nil
     }
@@ -158,9 +165,10 @@ final class TaskDispatcher {
         return !queue.pollers.isEmpty || now < queue.polledAt + span
     }
 
-    private func queue(_ key: TaskQueueKey) -> TaskQueue {
+    func queue(_ key: TaskQueueKey) -> TaskQueue {
         if let queue = queues[key] { return queue }
-        let queue = TaskQueue(key, unread: knowsAllQueues ? nil : .first)
+        let queue = TaskQueue(key, isUnread: !knowsAllQueues)
+        queue.settings = engine.settings(of: key)
         queues[key] = queue
         return queue
     }
@@ -169,7 +177,7 @@ final class TaskDispatcher {
     private func add(_ entry: TaskQueue.Entry, to key: TaskQueueKey, isFirst: Bool) {
         let queue = queue(key)
         if let known = entries[entry.task] {
-            if known.queue === queue { return }
+            if known.queue === queue, known.stored.sharesLane(with: entry.stored) { return }
             known.queue?.remove(known)
         }
         entries[entry.task] = nil
@@ -180,20 +188,22 @@ final class TaskDispatcher {
     }
 
     func keep(_ entry: TaskQueue.Entry, in queue: TaskQueue, isFirst: Bool = false) {
+        let priority = entry.stored.priority
+        guard let lane = queue.level(priority.level).lane(priority.fairnessKey, isForced: true) else { return }
         entries[entry.task] = entry
-        queue.add(entry, isFirst: isFirst)
+        queue.add(entry, to: lane, isFirst: isFirst)
     }
 
     /// Takes a task out of its queue that waits no more. Effects come late: it may wait again by now.
-    private func withdraw(_ task: QueuedTask) {
+    func withdraw(_ task: QueuedTask) {
         guard !entries.isEmpty, entries[task] != nil, !injectedBugs.contains(.keepsDeadTasks) else { return }
         if task.run.flatMap(engine.run)?.waitingTask(task) == nil { remove(task) }
     }
 
     func isQueued(_ task: QueuedTask) -> Bool { entries[task] != nil }
 
-    func remove(_ task: QueuedTask) {
-        if let entry = entries.removeValue(forKey: task) { entry.queue?.remove(entry) }
+    func remove(_ task: QueuedTask, hasLeft: Bool = false) {
+        if let entry = entries.removeValue(forKey: task) { entry.queue?.remove(entry, hasLeft: hasLeft) }
     }
 
     // MARK: - Polls
@@ -247,11 +257,16 @@ final class TaskDispatcher {
         return true
     }
 
-    /// A worker for whatever comes next. Nil when tasks wait for workers, or the rate is limited.
+    /// A worker for whatever comes next. Nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = queues[key], queue.taskCount == 0, queue.unread == nil, queue.rate.perSecond == nil,
-            let poller = queue.takePoller()
+        guard let queue = queues[key], queue.isEmpty, queue.rate.perSecond == nil,
+            queue.settings?.holdsTasksBack != true
         else { return nil }
+        return takePoller(of: queue)
+    }
+
+    func takePoller(of queue: TaskQueue) -> Poller? {
+        guard let poller = queue.takePoller() else { return nil }
         pollerCount -= 1
         return poller
     }
@@ -283,9 +298,11 @@ final class TaskDispatcher {
     }
 
     private func unstickTasks(of key: TaskQueueKey, expiredAt time: Nanoseconds) {
-        while let entry = queues[key]?.first, let expires = entry.expires, expires <= time {
-            remove(entry.task)
-            enqueueAgain(entry, mayStick: false)
+        for lane in queues[key]?.lanes ?? [] {
+            while let entry = lane.entries.first, let expires = entry.expires, expires <= time {
+                remove(entry.task)
+                enqueueAgain(entry, mayStick: false)
+            }
         }
     }
 
@@ -311,44 +328,25 @@ final class TaskDispatcher {
             watched.remove(key)
             if let queue = queues[key] { match(queue) }
             unstickTasks(of: key, expiredAt: isPolled(key, within: stickySpan) ? now : .max)
-            if queues[key]?.first?.expires != nil || queues[key]?.isMatchable(now: now) == true { watched.insert(key) }
+            if queues[key]?.lanes.contains(where: { $0.entries.first?.expires != nil }) == true { watched.insert(key) }
         }
         recentTasks.forget(now: now)
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(30)
+        for queue in queues.values where queue.settings != nil { queue.keyRates.prune(now: now) }
         // The store has the tasks of a queue that nobody polls. They stay in memory as long as there are few such queues.
         let isCrowded = queues.count > node.limits.node.queuedTaskCountMax / 8
         let unused = queues.values.filter { queue in
             queue.pollers.isEmpty && (queue.polledAt == 0 || now > queue.polledAt + Self.pollerMemory)
-                && (isCrowded || queue.taskCount == 0)
+                && (queue.key.kind == .admission ? queue.isEmpty : isCrowded || queue.taskCount == 0)
+                && queue.promised.isEmpty
         }
-        if unused.contains(where: { $0.taskCount > 0 || $0.unread != nil }) { knowsAllQueues = false }
+        if unused.contains(where: { !$0.isEmpty }) { knowsAllQueues = false }
         _ = drop(unused)
     }
 
     /// For so long a queue shows a worker that has polled it.
     static let pollerMemory = Nanoseconds.seconds(300)
-
-    // MARK: - Matching
-
-    func match(_ queue: TaskQueue) {
-        while queue.isMatchable(now: now), let entry = queue.first, let poller = queue.takePoller() {
-            pollerCount -= 1
-            remove(entry.task)
-            let isHandedOut = handOut(entry, to: poller)
-            if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { queue.rate.spend(now: now) }
-            // A proposal that fails at once has put its task back. The next worker's would fail likewise.
-            if !isHandedOut { returnToQueue(poller) } else if queue.first?.task == entry.task { break }
-        }
-        readBacklog(of: queue)
-        queue.timer?.cancel()
-        queue.timer = nil
-        let until = queue.rate.nextTaskAt
-        guard queue.taskCount > 0, !queue.pollers.isEmpty, until > now, until < .max else { return }
-        queue.timer = node.clock.schedule(after: until - now) { [weak self, weak queue] in
-            if let queue { self?.match(queue) }
-        }
-    }
 
     /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
     func proposeUntilApplied(_ command: ExecutionCommand) {

@@ -2,10 +2,16 @@ import DequeModule
 import RaftoralBase
 import RaftoralEngine
 import RaftoralRouter
+import RaftoralTemporalMessages
 
 /// Which queue a worker polls.
 struct TaskQueueKey: Hashable, Comparable {
-    enum Kind: Comparable { case workflow, activity }
+    /// The numbers are those of `QueueKind`.
+    enum Kind: Int32 {
+        case workflow, activity
+        /// Runs of one type that wait for a limit. No worker polls it.
+        case admission = 3
+    }
 
     let namespace: Namespace.Number
     private let bytes: UTF8Key
@@ -20,7 +26,13 @@ struct TaskQueueKey: Hashable, Comparable {
     var name: String { bytes.text }
 
     static func < (one: Self, other: Self) -> Bool {
-        (one.namespace, one.bytes, one.kind) < (other.namespace, other.bytes, other.kind)
+        (one.namespace, one.bytes, one.kind.rawValue) < (other.namespace, other.bytes, other.kind.rawValue)
+    }
+}
+
+extension ExecutionMachine {
+    func settings(of queue: TaskQueueKey) -> QueueSettings? {
+        namespaces[number: queue.namespace]?.settings(QueueKind(rawValue: queue.kind.rawValue), queue.name)
     }
 }
 
@@ -28,12 +40,14 @@ struct TaskQueueKey: Hashable, Comparable {
 enum QueuedTask: Hashable {
     case workflow(LogIndex)
     case activity(LogIndex, scheduledEventID: Int64)
+    /// A run that waits for a limit.
+    case admission(LogIndex)
     /// A question about a run, by its number.
     case query(UInt64)
 
     var run: LogIndex? {
         switch self {
-        case .workflow(let run), .activity(let run, _): run
+        case .workflow(let run), .activity(let run, _), .admission(let run): run
         case .query: nil
         }
     }
@@ -65,14 +79,16 @@ final class Poller {
     }
 }
 
-/// The tasks and the pollers of one name, both in the order in which they came. One of the two is empty, unless the rate of the
-/// queue is limited.
+/// The tasks and the pollers of one name. One of the two is empty, unless a rate or a limit holds the tasks back.
+///
+/// The most urgent tasks leave first. Among equally urgent ones the fairness keys take turns, and each key has its tasks in order.
 final class TaskQueue {
     /// A task in its queue.
     final class Entry {
         let task: QueuedTask
         /// Nil: it has left.
         fileprivate(set) unowned var queue: TaskQueue?
+        fileprivate(set) unowned var lane: TaskLane?
         /// With the queue that all workers poll. Of a query, only the queue and the time have a meaning.
         let stored: StoredTask
         /// In the queue of one worker: when it goes to the queue that all poll.
@@ -86,13 +102,18 @@ final class TaskQueue {
     }
 
     let key: TaskQueueKey
-    /// With some that have left, but never as the first one.
-    private var entries: Deque<Entry> = []
+    /// The most urgent first. Nil: it has no tasks.
+    private(set) var levels: [PriorityLevel?]
+    /// Of the tasks in memory.
     private(set) var taskCount = 0
-    /// Tasks from here on may be only in the state store. Nil: all are in memory.
-    var unread: TaskPosition?
     /// While the store is read: the tasks that have come meanwhile, and that its answer may lack.
     var arrivals: [StoredTask]?
+    /// No search for further fairness keys begins earlier.
+    var searchAt: Nanoseconds = 0
+    var settings: QueueSettings? { didSet { rate.configured = settings?.tasksPerSecond } }
+    var keyRates = KeyRates()
+    /// Tasks of a limited queue whose hand-outs are proposed, by their fairness keys.
+    var promised: [UTF8Key: Int] = [:]
     private(set) var pollers: Deque<Poller> = []
     /// When a worker last polled, and which ones do.
     var polledAt: Nanoseconds = 0
@@ -106,32 +127,74 @@ final class TaskQueue {
     /// Workers that the description of a task queue lists.
     private static let identityCountMax = 1_000
 
-    init(_ key: TaskQueueKey, unread: TaskPosition? = nil) { (self.key, self.unread) = (key, unread) }
+    /// - Parameter isUnread: the store may have tasks for it.
+    init(_ key: TaskQueueKey, isUnread: Bool = false) {
+        self.key = key
+        levels = TaskPriority.levels.map { isUnread ? PriorityLevel($0, isUnread: true) : nil }
+    }
 
-    func isMatchable(now: Nanoseconds) -> Bool { taskCount > 0 && !pollers.isEmpty && now >= rate.nextTaskAt }
+    /// Somebody takes its tasks.
+    var isServed: Bool { polledAt > 0 || key.kind == .admission }
 
     // MARK: - Tasks
 
-    var first: Entry? { entries.first }
+    /// Some tasks may be only in the state store.
+    var hasUnread: Bool { levels.contains { $0?.hasUnread == true } }
+    var isEmpty: Bool { taskCount == 0 && !hasUnread }
+    var lanes: [TaskLane] { levels.flatMap { $0?.lanes ?? [] } }
+    var entries: [Entry] { lanes.flatMap { $0.entries.filter { $0.lane != nil } } }
 
-    func add(_ entry: Entry, isFirst: Bool) {
-        entry.queue = self
-        if isFirst { entries.prepend(entry) } else { entries.append(entry) }
+    func level(_ number: Int32) -> PriorityLevel {
+        let level = levels[Int(number) - 1] ?? PriorityLevel(number)
+        levels[Int(number) - 1] = level
+        return level
+    }
+
+    func hasTasks(moreUrgentThan number: Int32) -> Bool {
+        levels.prefix(Int(number) - 1).contains { $0?.lanes.contains { !$0.isEmpty } == true }
+    }
+
+    func weight(of priority: TaskPriority) -> Double {
+        Double(
+            settings?.config.fairnessWeightOverrides[priority.fairnessKey.text].map(TaskPriority.clamped)
+                ?? priority.weight)
+    }
+
+    /// The task whose turn it is, of the lanes that may hand one out. Nil also while more urgent ones are being read.
+    func next(where mayLeave: (TaskLane) -> Bool) -> Entry? {
+        for case let level? in levels {
+            var (best, isReading): (TaskLane?, Bool) = (nil, level.isUnread)
+            for lane in level.lanes where lane.taskCount == 0 || best.map({ lane.turn < $0.turn }) ?? true {
+                guard !lane.isEmpty, mayLeave(lane) else { continue }
+                if lane.taskCount > 0 { best = lane } else { isReading = true }
+            }
+            if best != nil || isReading { return best?.entries.first }
+        }
+        return nil
+    }
+
+    func add(_ entry: Entry, to lane: TaskLane, isFirst: Bool) {
+        if lane.taskCount == 0 { level(lane.level).wake(lane, weight: weight(of: entry.stored.priority)) }
+        (entry.queue, entry.lane) = (self, lane)
+        lane.add(entry, isFirst: isFirst)
         taskCount += 1
     }
 
-    func remove(_ entry: Entry) {
-        entry.queue = nil
+    /// - Parameter hasLeft: it has had its turn.
+    func remove(_ entry: Entry, hasLeft: Bool = false) {
+        guard let lane = entry.lane else { return }
+        (entry.queue, entry.lane) = (nil, nil)
+        lane.didRemove()
         taskCount -= 1
-        while let first = entries.first, first.queue == nil { entries.removeFirst() }
-        if entries.count > 2 * taskCount + 64 { entries.removeAll { $0.queue == nil } }
+        let level = level(lane.level)
+        if hasLeft { level.didServe(lane, weight: weight(of: entry.stored.priority)) }
+        if lane.isEmpty { level.remove(lane) }
     }
 
     /// Of the tasks in memory.
     var backlog: Backlog {
-        entries.reduce(into: Backlog()) { backlog, entry in
-            guard entry.queue != nil else { return }
-            backlog.add(priorityKey: entry.stored.priorityKey, dueMilliseconds: entry.stored.position.dueMilliseconds)
+        entries.reduce(into: Backlog()) {
+            $0.add(level: $1.stored.priority.level, dueMilliseconds: $1.stored.position.dueMilliseconds)
         }
     }
 
@@ -160,66 +223,4 @@ final class TaskQueue {
     func forgetPollers(before time: Nanoseconds) { identities = identities.filter { $0.value >= time } }
 
     func forgetPoller(_ identity: String) { identities[identity] = nil }
-}
-
-/// How many activities a queue may hand out each second, as its workers ask for it.
-struct RateLimit {
-    /// Nil: no limit. 0 stops the queue.
-    private(set) var perSecond: Double?
-    private var askedAt: Nanoseconds = 0
-    private var lastTaskAt: Nanoseconds?
-
-    /// What Go's and Java's SDKs send for no limit.
-    static let unlimited: Double = 100_000
-    /// A worker that asks for no limit does not lift that of another one, which may be busy and not poll for so long.
-    private static let keptNanoseconds = Nanoseconds.seconds(70)
-
-    mutating func set(_ rate: Double?, now: Nanoseconds) {
-        if let rate, rate >= 0, rate < Self.unlimited {
-            (perSecond, askedAt) = (rate, now)
-        } else if now > askedAt + Self.keptNanoseconds {
-            perSecond = nil
-        }
-    }
-
-    private var interval: Nanoseconds? { perSecond.map { Nanoseconds(min(1e9 / abs($0), 1e18)) } }
-
-    /// When the next task may leave.
-    var nextTaskAt: Nanoseconds {
-        guard let interval else { return 0 }
-        return perSecond == 0 ? .max : lastTaskAt.map { $0 + interval } ?? 0
-    }
-
-    /// A timer that is a little late does not lower the rate.
-    mutating func spend(now: Nanoseconds) {
-        guard perSecond != nil else { return }
-        lastTaskAt = max(nextTaskAt, now - min(now, .milliseconds(10)))
-    }
-}
-
-/// Events each second, over the last 15 to 30 s.
-struct RecentRate {
-    private var counts = (earlier: 0, current: 0)
-    private var period: UInt64 = 0
-
-    /// The rates of a task queue cover one to two of these periods.
-    private static let periodNanoseconds = Nanoseconds.seconds(15)
-
-    mutating func count(now: Nanoseconds) {
-        advance(to: now)
-        counts.current += 1
-    }
-
-    mutating func perSecond(now: Nanoseconds) -> Float {
-        advance(to: now)
-        return Float(counts.earlier + counts.current) * 1e9
-            / Float(Self.periodNanoseconds + now % Self.periodNanoseconds)
-    }
-
-    private mutating func advance(to now: Nanoseconds) {
-        let present = now / Self.periodNanoseconds
-        guard present != period else { return }
-        counts = (present == period + 1 ? counts.current : 0, 0)
-        period = present
-    }
 }

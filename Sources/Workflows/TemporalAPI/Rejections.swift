@@ -93,7 +93,7 @@ extension ExecutionRejection {
 }
 
 extension ServiceCall {
-    func respond(
+    package func respond(
         to result: Result<ExecutionResult, CommandError>, with response: (ExecutionResult) -> (any WireMessage)?
     ) {
         guard let result = succeeded(result) else { return }

@@ -8,6 +8,7 @@ final class ResetProposal {
     private var reset: ExecutionCommand.Reset
     private let call: any ServiceCall
     private let service: TemporalService
+    private let completion: (ExecutionCommand.Reset) -> Void
     /// Of the histories that were collected.
     private var byteCount = 0 {
         didSet { service.runs.resetByteCount += byteCount - oldValue }
@@ -19,10 +20,11 @@ final class ResetProposal {
         return max(1, min(limits.resetPieceByteCount, limits.commandByteCountMax / 2))
     }
 
-    init(_ reset: ExecutionCommand.Reset, for call: any ServiceCall, _ service: TemporalService) {
-        self.reset = reset
-        self.call = call
-        self.service = service
+    fileprivate init(
+        _ reset: ExecutionCommand.Reset, for call: any ServiceCall, _ service: TemporalService,
+        completion: @escaping (ExecutionCommand.Reset) -> Void
+    ) {
+        (self.reset, self.call, self.service, self.completion) = (reset, call, service, completion)
     }
 
     deinit { service.runs.resetByteCount -= byteCount }
@@ -86,10 +88,17 @@ final class ResetProposal {
         }
     }
 
-    private func finish() {
-        service.workflows.execute(.reset(reset), in: service.namespace, for: call) { result in
-            guard case .started(_, let runID, _, _) = result else { return nil }
-            return Temporal.ResetWorkflowExecutionResponse(runID: runID)
-        }
+    private func finish() { completion(reset) }
+}
+
+extension Workflows {
+    /// - Parameter completion: proposes the command. It is not called if the call fails.
+    package func prepareReset(
+        _ request: Temporal.ResetWorkflowExecutionRequest, in namespace: String, for call: any ServiceCall,
+        completion: @escaping (ExecutionCommand.Reset) -> Void
+    ) {
+        let service = TemporalService(workflows: self, namespace: namespace)
+        ResetProposal(.init(runID: node.makeRunID(), request: request), for: call, service, completion: completion)
+            .collect(request.workflowExecution)
     }
 }

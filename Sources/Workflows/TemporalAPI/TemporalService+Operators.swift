@@ -9,8 +9,14 @@ extension TemporalService {
         guard call.accept(request.workflowExecution) else { return }
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
-        let reset = ExecutionCommand.Reset(runID: node.makeRunID(), request: request)
-        workflows.read(for: call) { _ in ResetProposal(reset, for: call, self).collect(request.workflowExecution) }
+        workflows.read(for: call) { _ in
+            workflows.prepareReset(request, in: namespace, for: call) { reset in
+                workflows.execute(.reset(reset), in: namespace, for: call) { result in
+                    guard case .started(_, let runID, _, _) = result else { return nil }
+                    return Temporal.ResetWorkflowExecutionResponse(runID: runID)
+                }
+            }
+        }
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {

@@ -41,7 +41,7 @@ extension TemporalService {
                     pollers: queue.pollers, stats: queue.stats,
                     taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
                     versioningInfo: .init(currentVersion: "__unversioned__", updateTime: .never),
-                    config: request.reportConfig ? .init() : nil,
+                    config: request.reportConfig ? queue.queue.settings?.config ?? .init() : nil,
                     effectiveRateLimit: queue.rateLimit,
                     statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))
         }
@@ -70,7 +70,8 @@ private struct QueueDescription {
         let key = TaskQueueKey(namespace, name: name, kind: type == .activity ? .activity : .workflow)
         let known = type == .nexus ? TaskQueue(key) : dispatcher.queues[key]
         (self.type, queue) = (type, known ?? TaskQueue(key))
-        (backlog, isInMemory) = (queue.backlog, known.map { $0.unread == nil } ?? dispatcher.knowsAllQueues)
+        if known == nil { queue.settings = dispatcher.engine.settings(of: key) }
+        (backlog, isInMemory) = (queue.backlog, known.map { !$0.hasUnread } ?? dispatcher.knowsAllQueues)
         now = dispatcher.now
         milliseconds = dispatcher.group.milliseconds
         queue.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory))
@@ -87,7 +88,9 @@ private struct QueueDescription {
     }
 
     var rateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit {
-        .init(requestsPerSecond: Float(ratePerSecond), rateLimitSource: queue.rate.perSecond == nil ? .system : .worker)
+        .init(
+            requestsPerSecond: Float(ratePerSecond),
+            rateLimitSource: queue.rate.configured != nil ? .api : queue.rate.perSecond == nil ? .system : .worker)
     }
 
     var status: Temporal.TaskQueueStatus {
@@ -101,7 +104,7 @@ private struct QueueDescription {
     }
 
     var statsByPriority: [Int32: Temporal.TaskQueueStats] {
-        guard backlog.byPriority.count > 1 else { return [Backlog.defaultPriorityKey: stats] }
+        guard backlog.byPriority.count > 1 else { return [TaskPriority.standardLevel: stats] }
         return backlog.byPriority.mapValues {
             .init(approximateBacklogCount: $0.count, approximateBacklogAge: age(of: $0))
         }

@@ -1,0 +1,134 @@
+import RaftoralBase
+@_spi(Injected) import RaftoralCluster
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+// Which task leaves next. The engine refuses what would exceed a limit, so the dispatcher only has to avoid proposing that.
+extension TaskDispatcher {
+    /// Runs of one type whose admissions are proposed at the same time.
+    private static let admissionCountMax = 256
+
+    func match(_ queue: TaskQueue) {
+        var wakeAt = Nanoseconds.max
+        while let entry = next(of: queue, &wakeAt) {
+            if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }
+            // A proposal that fails at once has put its task back. The next one would fail likewise.
+            if isQueued(entry.task), entries[entry.task]?.queue === queue {
+                watched.insert(queue.key)
+                break
+            }
+        }
+        readBacklog(of: queue)
+        queue.timer?.cancel()
+        queue.timer = nil
+        guard wakeAt < .max else { return }
+        queue.timer = node.clock.schedule(after: wakeAt - min(wakeAt, now)) { [weak self, weak queue] in
+            if let queue { self?.match(queue) }
+        }
+    }
+
+    private func handOut(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
+        guard let poller = takePoller(of: queue) else { return }
+        remove(entry.task, hasLeft: true)
+        let isHandedOut = handOut(entry, to: poller)
+        if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { spend(entry.stored.priority, of: queue) }
+        if !isHandedOut { returnToQueue(poller) }
+    }
+
+    /// Whether a task could leave but for its fairness key.
+    func isOpen(_ queue: TaskQueue) -> Bool {
+        if queue.key.kind != .admission, queue.pollers.isEmpty { return false }
+        let promised = queue.promised.isEmpty ? 0 : queue.promised.values.reduce(0, +)
+        return (queue.key.kind != .admission || promised < Self.admissionCountMax)
+            && hasRoom(in: queue, key: nil, promised: promised)
+    }
+
+    /// - Parameter wakeAt: is lowered to the time at which a rate lets a task leave.
+    private func next(of queue: TaskQueue, _ wakeAt: inout Nanoseconds) -> TaskQueue.Entry? {
+        guard queue.taskCount > 0, isOpen(queue) else { return nil }
+        let now = now
+        guard now >= queue.rate.nextTaskAt else {
+            wakeAt = queue.rate.nextTaskAt
+            return nil
+        }
+        return queue.next { lane in
+            let time = nextTaskAt(of: lane, in: queue)
+            if time > now { wakeAt = min(wakeAt, time) }
+            return time <= now
+        }
+    }
+
+    /// When the rate of its key lets a task leave; `.max` while its limit does not.
+    func nextTaskAt(of lane: TaskLane, in queue: TaskQueue) -> Nanoseconds {
+        guard queue.settings != nil else { return 0 }
+        guard hasRoom(in: queue, key: lane.key, promised: queue.promised[lane.key] ?? 0) else { return .max }
+        guard let rate = queue.settings?.tasksPerSecondPerKey else { return 0 }
+        return rate > 0 ? queue.keyRates.nextTaskAt(of: lane.key, now: now) : .max
+    }
+
+    private func hasRoom(in queue: TaskQueue, key: UTF8Key?, promised: Int) -> Bool {
+        guard let settings = queue.settings, let namespace = engine.namespaces[number: queue.key.namespace] else {
+            return true
+        }
+        // Then the end of something in another queue may make room.
+        if namespace.slotCounts.isFull { watched.insert(queue.key) }
+        return namespace.slotCounts.hasRoom(settings, key: key?.text, promised: promised)
+    }
+
+    private func spend(_ priority: TaskPriority, of queue: TaskQueue) {
+        queue.rate.spend(now: now)
+        guard let rate = queue.settings?.tasksPerSecondPerKey else { return }
+        queue.keyRates.spend(priority.fairnessKey, perSecond: rate * queue.weight(of: priority), now: now)
+    }
+
+    /// The task counts for the limits of its queue until the returned function is called.
+    func promise(_ task: StoredTask) -> (() -> Void)? {
+        guard let queue = queues[task.queue], queue.settings?.isLimited == true || queue.key.kind == .admission else {
+            return nil
+        }
+        queue.promised.add(1, to: task.priority.fairnessKey)
+        return { queue.promised.add(-1, to: task.priority.fairnessKey) }
+    }
+
+    func followSettings(of key: TaskQueueKey) {
+        guard let queue = queues[key] else { return }
+        let settings = engine.settings(of: key)
+        if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey { queue.keyRates = KeyRates() }
+        queue.settings = settings
+        match(queue)
+    }
+
+    // MARK: - Runs that wait for a limit
+
+    /// Nobody polls their queues, so a new leader has to look at them by itself.
+    func resumeAdmissions() {
+        for namespace in engine.namespaces.all {
+            for type in namespace.slotCounts.waiting.keys.ordered() {
+                watched.insert(queue(TaskQueueKey(namespace.number, name: type.text, kind: .admission)).key)
+            }
+        }
+    }
+
+    func followAdmission(of index: LogIndex) {
+        withdraw(.admission(index))
+        enqueue(.admission(index))
+        guard let run = engine.run(index), run.waitsBehindAncestor else { return }
+        node.log(
+            .warning, "a child waits for a limit that its ancestor counts for: if that waits for it, raise the limit",
+            [
+                "workflow": "\(run.request.workflowID)", "parent": "\(run.state.parent?.execution.workflowID ?? "")",
+                "type": "\(run.request.workflowType?.name ?? "")",
+            ])
+    }
+
+    private func admit(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
+        remove(entry.task, hasLeft: true)
+        let release = promise(entry.stored)
+        group.propose(.admit(.init(run: entry.stored.position.run))) { [weak self] result in
+            release?()
+            guard let self, queues[queue.key] === queue else { return }
+            if (try? result.get()) != .done { enqueueAgain(entry, mayStick: false, isFirst: true) }
+            if case .success = result { match(queue) }
+        }
+    }
+}

@@ -1,0 +1,131 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+struct QueueCalls {
+    let workflows: Workflows
+
+    func register(on router: Router) {
+        router.serve(updateTaskQueueConfig)
+        router.serve(listTaskQueuePartitions)
+        router.serve(setLimit)
+        router.serve(listLimits)
+    }
+
+    func updateTaskQueueConfig(_ call: any ServiceCall, _ request: Temporal.UpdateTaskQueueConfigRequest) {
+        guard call.accept(unless: Validation.queue(request.taskQueue) ?? request.problem) else { return }
+        let (kind, name): (QueueKind, String) = (
+            request.taskQueueType == .activity ? .activity : .workflow, request.namespaceName
+        )
+        workflows.execute(.configureQueue(.init(kind: kind, request: request)), in: name, for: call) { _ in
+            let settings = workflows.engine.namespaces[name]?.settings(kind, request.taskQueue)
+            return Temporal.UpdateTaskQueueConfigResponse(config: settings?.config ?? .init())
+        }
+    }
+
+    /// The leader has each queue in one piece.
+    func listTaskQueuePartitions(_ call: any ServiceCall, _ request: Temporal.ListTaskQueuePartitionsRequest) {
+        let name = request.taskQueue?.name ?? ""
+        guard call.accept(unless: Validation.queue(name)) else { return }
+        let whole = [Temporal.TaskQueuePartitionMetadata(key: name, ownerHostName: "\(workflows.node.address)")]
+        call.respond(
+            Temporal.ListTaskQueuePartitionsResponse(
+                activityTaskQueuePartitions: whole, workflowTaskQueuePartitions: whole))
+    }
+
+    func setLimit(_ call: any ServiceCall, _ request: SetLimitRequest) {
+        let limit = request.limit
+        guard call.accept(unless: limit.problem) else { return }
+        let update = Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate(
+            concurrencyLimit: request.removes ? nil : .init(concurrentTasks: Int32(clamping: limit.count)))
+        let isPerKey = limit.perKey || !limit.attribute.isEmpty
+        let command = ExecutionCommand.ConfigureQueue(
+            kind: limit.type.isEmpty ? .activity : .admission,
+            request: .init(
+                taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
+            keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
+        workflows.execute(.configureQueue(command), in: request.namespaceName, for: call) { _ in SetLimitResponse() }
+    }
+
+    func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {
+        workflows.read(for: call) { engine in
+            guard let namespace = engine.namespaces[request.namespaceName] else {
+                return call.failForUnknownNamespace(request.namespaceName)
+            }
+            let (number, limits) = (namespace.number, namespace.record.queues.flatMap(namespace.usages))
+            workflows.runs.scan(for: call) { database throws(StorageError) in
+                var limits = limits
+                for (place, usage) in limits.enumerated() where !usage.limit.taskQueue.isEmpty {
+                    let count = try database.number(
+                        "SELECT count(*) FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?",
+                        .integer(Int64(number)), .text(usage.limit.taskQueue),
+                        .integer(Int64(QueueKind.activity.rawValue)))
+                    limits[place].waitingCount = UInt64(clamping: count)
+                }
+                return ListLimitsResponse(limits: limits).encoded()
+            } completion: {
+                call.respond($0)
+            }
+        }
+    }
+}
+
+extension Namespace {
+    /// Without the activities that wait, which only the store knows.
+    fileprivate func usages(of settings: QueueSettings) -> [LimitUsage] {
+        let isOfRuns = settings.kind == .admission
+        let whole = RunningLimit(type: isOfRuns ? settings.name : "", taskQueue: isOfRuns ? "" : settings.name)
+        var perKey = whole
+        (perKey.attribute, perKey.perKey) = (settings.attribute, !isOfRuns)
+        return [(whole, settings.limit), (perKey, settings.limitPerKey)].compactMap { limit, count in
+            guard let count else { return nil }
+            var usage = LimitUsage(
+                limit: limit,
+                runningCount: UInt64(clamping: slotCounts[.init(isOfRuns: isOfRuns, queue: settings.name)]),
+                waitingCount: UInt64(clamping: isOfRuns ? slotCounts.waiting[UTF8Key(settings.name)] ?? 0 : 0))
+            usage.limit.count = UInt32(clamping: count)
+            return usage
+        }
+    }
+}
+
+extension RunningLimit {
+    fileprivate var problem: String? {
+        if type.isEmpty == taskQueue.isEmpty { return "a limit needs either a workflow type or a task queue" }
+        if !attribute.isEmpty, type.isEmpty {
+            return "only a limit of a workflow type can be for each value of an attribute"
+        }
+        if perKey, taskQueue.isEmpty { return "only a limit of a task queue can be for each fairness key" }
+        if count > Int32.max { return "a limit is at most \(Int32.max): remove it instead" }
+        if [type, taskQueue, attribute].contains(where: { $0.utf8.contains(0) }) { return "a name has a NUL" }
+        return Validation.name(type, "WorkflowType") ?? Validation.name(taskQueue, "TaskQueue")
+            ?? Validation.name(attribute, "The name of a search attribute")
+    }
+}
+
+extension Temporal.UpdateTaskQueueConfigRequest {
+    fileprivate var problem: String? {
+        let rates = [updateQueueRateLimit, updateFairnessKeyRateLimitDefault].compactMap { $0?.rateLimit }
+        let limit = updateQueueConcurrencyLimit?.concurrencyLimit
+        guard taskQueueType == .workflow || taskQueueType == .activity else {
+            return "task_queue_type must be that of workflows or of activities"
+        }
+        if taskQueueType == .workflow, !rates.isEmpty || limit != nil {
+            return "Setting rate limits or concurrency limits on workflow task queues is not allowed. "
+                + "To limit workflows, use: raftoral limit set"
+        }
+        if !rates.allSatisfy({ $0.requestsPerSecond >= 0 && $0.requestsPerSecond.isFinite }) {
+            return "RequestsPerSecond must be a number that is not negative."
+        }
+        if limit?.concurrentTasks ?? 0 < 0 { return "concurrent_tasks must not be negative" }
+        if !setFairnessWeightOverrides.values.allSatisfy({ $0 > 0 && $0.isFinite }) {
+            return "a fairness weight must be greater than zero"
+        }
+        return unsetFairnessWeightOverrides.contains { setFairnessWeightOverrides[$0] != nil }
+            ? "a fairness key is both set and unset: name it once" : nil
+    }
+}

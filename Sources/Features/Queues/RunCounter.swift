@@ -1,0 +1,66 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// A new limit also counts the runs that began before it. The leader proposes an entry for each of them, and meanwhile no other run of
+/// the type begins. A new leader starts again: to count a run twice changes nothing.
+final class RunCounter: GroupService {
+    /// Runs that are counted for a new limit at the same time.
+    private static let runCountMax: Int64 = 512
+
+    private let workflows: Workflows
+    private var isBusy = false
+
+    init(_ workflows: Workflows) { self.workflows = workflows }
+
+    func tick() {
+        guard !isBusy, workflows.group.isLeader, workflows.engine.namespaces.mayBeCounting else { return }
+        for namespace in workflows.engine.namespaces.all {
+            guard let limit = namespace.record.queues.first(where: { $0.countingIndex > 0 }) else { continue }
+            isBusy = true
+            return count(limit, in: namespace, after: 0)
+        }
+        workflows.engine.namespaces.mayBeCounting = false
+    }
+
+    private func count(_ limit: QueueSettings, in namespace: Namespace, after last: LogIndex) {
+        let (group, number) = (workflows.group, namespace.number)
+        // Later runs count by themselves. So does one that continues a run which is not counted yet.
+        group.readStore(after: limit.countingIndex, until: nil) { database throws(StorageError) in
+            var runs: [LogIndex] = []
+            try database.each(
+                """
+                SELECT run FROM run_states INDEXED BY states_by_type WHERE namespace = ? AND type = ? AND closed_ms = ?
+                AND run > ? AND run < ? ORDER BY run LIMIT ?
+                """,
+                [
+                    .integer(Int64(number)), .text(limit.name), .integer(RunTables.openMilliseconds),
+                    .number(last.rawValue),
+                    .number(limit.countingIndex.rawValue), .integer(Self.runCountMax),
+                ]
+            ) { runs.append(LogIndex($0.number(0))) }
+            return runs
+        } completion: { [self] result in
+            guard let runs = try? result.get(), group.isLeader, !namespace.isDeleted else {
+                isBusy = false
+                return
+            }
+            guard let next = runs.last else {
+                let end = ExecutionCommand.EndCount(type: limit.name, countingIndex: limit.countingIndex)
+                return group.propose(.endCount(end), in: namespace.name) { [self] _ in isBusy = false }
+            }
+            var (leftCount, hasFailed) = (runs.count, false)
+            for run in runs {
+                group.propose(.admit(.init(run: run, onlyCounts: true))) { [self] result in
+                    if case .failure = result { hasFailed = true }
+                    leftCount -= 1
+                    guard leftCount == 0 else { return }
+                    if hasFailed { isBusy = false } else { count(limit, in: namespace, after: next) }
+                }
+            }
+        }
+    }
+}

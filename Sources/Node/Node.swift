@@ -17,6 +17,8 @@ public final class Node {
     static let features: [any Feature.Type] = [
         Visibility.self,
         NamespaceManagement.self,
+        QueueManagement.self,
+        Batches.self,
         LegacyState.self,
     ]
 

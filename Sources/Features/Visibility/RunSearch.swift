@@ -45,6 +45,16 @@ struct RunSearch {
 
     // MARK: - Lists
 
+    /// Before all runs that exist now.
+    func beginning() throws(StorageError) -> ListPosition {
+        let index = LogIndex(UInt64(clamping: try database.number("SELECT applied_index FROM head")))
+        let end = try database.number(
+            "SELECT max(closed_ms) FROM run_states WHERE namespace = ? AND closed_ms < ?", .integer(namespace),
+            .integer(Self.open))
+        return ListPosition(
+            firstPageIndex: index, firstPageMilliseconds: end, closedMilliseconds: Self.open, run: index + 1)
+    }
+
     /// Gives `take` each run and its checkpoint count until it returns false. Returns where the next page begins; nil at the end.
     /// - Parameter expectedCount: how many runs `take` may want.
     func list(
@@ -90,22 +100,12 @@ struct RunSearch {
         init(_ search: RunSearch, _ condition: Condition, columns: SQL, from position: ListPosition?)
             throws(StorageError)
         {
-            let (database, namespace) = (search.database, search.namespace)
             (self.search, isFirstPage) = (search, position == nil)
             ends = (max(condition.ends.lowest, search.scope.expiryMilliseconds), condition.ends.highest)
-            if let position {
-                (firstPageIndex, firstPageEnd) = (
-                    Int64(clamping: position.firstPageIndex.rawValue), position.firstPageMilliseconds
-                )
-                key = Key(end: position.closedMilliseconds, run: Int64(clamping: position.run.rawValue))
-            } else {
-                firstPageIndex = try database.number("SELECT applied_index FROM head")
-                firstPageEnd = try database.number(
-                    "SELECT max(closed_ms) FROM run_states WHERE namespace = ? AND closed_ms < ?", .integer(namespace),
-                    .integer(open))
-                key = Key(end: open, run: .max)
-            }
-            check = try database.prepare(
+            let from = if let position { position } else { try search.beginning() }
+            (firstPageIndex, firstPageEnd) = (Int64(clamping: from.firstPageIndex.rawValue), from.firstPageMilliseconds)
+            key = Key(end: from.closedMilliseconds, run: isFirstPage ? .max : Int64(clamping: from.run.rawValue))
+            check = try search.database.prepare(
                 sql: """
                     SELECT \(columns) FROM run_states AS r NOT INDEXED WHERE run = \(StateValue.null)
                     AND iif(closed_index > \(firstPageIndex), \(open), closed_ms) = \(StateValue.null) AND \(condition.sql)

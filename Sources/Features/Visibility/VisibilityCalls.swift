@@ -79,17 +79,26 @@ struct VisibilityCalls {
         }
     }
 
-    /// Answers with what `query` encodes. It sees all that was acknowledged before the call.
+    /// Answers with what `query` encodes.
     func search(
         _ filter: FilterSyntax, in name: String, for call: any ServiceCall,
         _ query: @escaping @Sendable (RunSearch, Condition) throws(StorageError) -> [UInt8]
+    ) {
+        search(filter, in: name, for: call, query) { call.respond($0) }
+    }
+
+    /// The query sees all that was acknowledged before the call.
+    func search<Output: Sendable>(
+        _ filter: FilterSyntax, in name: String, for call: any ServiceCall,
+        _ query: @escaping @Sendable (RunSearch, Condition) throws(StorageError) -> Output,
+        completion: @escaping (Output) -> Void
     ) {
         workflows.read(for: call) { engine in
             guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
             let scope = SearchScope(
                 namespace: namespace.number, expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
                 registered: namespace.record.searchAttributes, group: workflows.group.id)
-            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<[UInt8], FilterProblem> in
+            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
                 switch try search.condition(filter) {
                 case .success(let condition): return .success(try query(search, condition))
@@ -97,7 +106,7 @@ struct VisibilityCalls {
                 }
             } completion: { result in
                 switch result {
-                case .success(let response): call.respond(response)
+                case .success(let output): completion(output)
                 case .failure(let problem): call.fail(.invalidArgument, problem.message)
                 }
             }

@@ -1,0 +1,146 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+struct BatchCalls {
+    let workflows: Workflows
+
+    /// The request that starts a batch job, with its list of workflows and its payloads.
+    static let requestByteCountMax = 1 << 20
+
+    func register(on router: Router) {
+        router.serve(startBatchOperation)
+        router.serve(stopBatchOperation)
+        router.serve(describeBatchOperation)
+        router.serve(listBatchOperations)
+    }
+
+    func startBatchOperation(_ call: any ServiceCall, _ asked: Temporal.StartBatchOperationRequest) {
+        let (name, bytes) = (asked.namespaceName, asked.encoded())
+        guard call.accept(unless: asked.problem(byteCount: bytes.count)) else { return }
+        var request = asked
+        var known: Set<[UInt8]> = []
+        request.executions += request.targetExecutions.map { .init(workflowID: $0.businessID, runID: $0.runID) }
+        request.executions.removeAll { !known.insert($0.encoded()).inserted }
+        request.targetExecutions = []
+        let fingerprint = bytes.reduce(0xCBF2_9CE4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        let start = ExecutionCommand.StartBatch(
+            request: request, totalCount: Int64(request.executions.count), fingerprint: fingerprint)
+        guard request.executions.isEmpty else { return propose(start, in: name, for: call) }
+        let lists = VisibilityCalls(workflows: workflows)
+        guard let filter = lists.filter(request.visibilityQuery, call) else { return }
+        // The job is for the runs that exist now.
+        lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
+            var start = start
+            start.totalCount = try search.count(start.request.restricting(condition)).values.reduce(0, +)
+            start.position = try search.beginning()
+            return start
+        } completion: {
+            propose($0, in: name, for: call)
+        }
+    }
+
+    private func propose(_ start: ExecutionCommand.StartBatch, in namespace: String, for call: any ServiceCall) {
+        workflows.group.propose(.startBatch(start), in: namespace) { result in
+            if case .success(.refused(.precondition(let reason))) = result { return call.fail(.alreadyExists, reason) }
+            call.respond(to: result) { _ in Temporal.StartBatchOperationResponse() }
+        }
+    }
+
+    func stopBatchOperation(_ call: any ServiceCall, _ request: Temporal.StopBatchOperationRequest) {
+        let missing = request.jobID.isEmpty ? "JobId" : request.reason.isEmpty ? "Reason" : nil
+        guard call.accept(unless: missing.map { "\($0) is not set on request." }) else { return }
+        let end = ExecutionCommand.EndBatch(
+            jobID: request.jobID, problem: "stopped by '\(request.identity)': \(request.reason)")
+        workflows.execute(.endBatch(end), in: request.namespaceName, for: call) { _ in
+            Temporal.StopBatchOperationResponse()
+        }
+    }
+
+    private func read(_ name: String, for call: any ServiceCall, _ body: @escaping (Batches, Namespace.Number) -> Void)
+    {
+        workflows.read(for: call) { engine in
+            guard let namespace = engine.namespaces[name], let batches = engine[Batches.self] else {
+                return call.failForUnknownNamespace(name)
+            }
+            body(batches, namespace.number)
+        }
+    }
+
+    func describeBatchOperation(_ call: any ServiceCall, _ request: Temporal.DescribeBatchOperationRequest) {
+        guard call.accept(unless: request.jobID.isEmpty ? "JobId is not set on request." : nil) else { return }
+        read(request.namespaceName, for: call) { batches, namespace in
+            guard let job = batches.job(request.jobID, in: namespace) else {
+                return call.fail(.notFound, "there is no batch job '\(request.jobID)': list the jobs")
+            }
+            let (info, asked) = (job.info, job.request)
+            call.respond(
+                Temporal.DescribeBatchOperationResponse(
+                    operationType: info.operationType, jobID: info.jobID, state: info.state, startTime: info.startTime,
+                    closeTime: info.closeTime, totalOperationCount: max(job.totalCount, job.doneCount),
+                    completeOperationCount: job.completedCount, failureOperationCount: job.failedCount,
+                    identity: asked.operation?.identity ?? "",
+                    // The answer has no other field for it.
+                    reason: job.problem.isEmpty ? asked.reason : "\(asked.reason) (\(job.problem))",
+                    query: asked.visibilityQuery,
+                    executions: asked.executions.map {
+                        .init(type: .workflow, businessID: $0.workflowID, runID: $0.runID)
+                    }))
+        }
+    }
+
+    func listBatchOperations(_ call: any ServiceCall, _ request: Temporal.ListBatchOperationsRequest) {
+        let token = String(decoding: request.nextPageToken, as: UTF8.self)
+        guard let first = token.isEmpty ? .max : UInt64(token) else {
+            return call.fail(
+                .invalidArgument, "next_page_token is not from a list of batch jobs: begin again without a token")
+        }
+        let count = request.pageSize > 0 ? Int(request.pageSize) : 1_000
+        read(request.namespaceName, for: call) { batches, namespace in
+            let rest = batches.jobs(in: namespace).drop { $0.number.rawValue > first }
+            call.respond(
+                Temporal.ListBatchOperationsResponse(
+                    operationInfo: rest.prefix(count).map(\.info),
+                    nextPageToken: rest.dropFirst(count).first.map { Array("\($0.number)".utf8) } ?? []))
+        }
+    }
+}
+
+extension BatchJob {
+    fileprivate var info: Temporal.BatchOperationInfo {
+        .init(
+            jobID: request.jobID, state: state, startTime: .init(milliseconds: startedMilliseconds),
+            closeTime: state == .running ? nil : .init(milliseconds: closedMilliseconds),
+            operationType: request.operation?.type ?? .unspecified)
+    }
+}
+
+extension Temporal.StartBatchOperationRequest {
+    func restricting(_ condition: Condition) -> Condition {
+        operation?.takesEndedRuns == true ? condition : .all(condition.conjuncts + [.status(in: [.running])])
+    }
+
+    fileprivate func problem(byteCount: Int) -> String? {
+        guard let operation else { return "Batch operation is not set on request." }
+        if jobID.isEmpty || reason.isEmpty { return "\(jobID.isEmpty ? "JobId" : "Reason") is not set on request." }
+        if visibilityQuery.allSatisfy(\.isWhitespace) == (executions.isEmpty && targetExecutions.isEmpty) {
+            return "a batch job needs either a filter or a list of workflows"
+        }
+        if executions.contains(where: \.workflowID.isEmpty)
+            || targetExecutions.contains(where: {
+                $0.businessID.isEmpty || ![.unspecified, .workflow].contains($0.type)
+            })
+        {
+            return "each execution of the list needs the id of a workflow"
+        }
+        guard maxOperationsPerSecond >= 0 else { return "max_operations_per_second must not be negative" }
+        guard byteCount <= BatchCalls.requestByteCountMax else {
+            return "the request has \(byteCount) bytes, and a batch job may have \(BatchCalls.requestByteCountMax): "
+                + "use a filter, or several jobs"
+        }
+        return operation.problem
+    }
+}

@@ -1,0 +1,181 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+typealias BatchOperation = Temporal.StartBatchOperationRequest.Operation
+
+// What each kind of batch job does to one run.
+extension BatchOperation {
+    var type: Temporal.BatchOperationType {
+        switch self {
+        case .terminationOperation: .terminateWorkflow
+        case .signalOperation: .signalWorkflow
+        case .cancellationOperation: .cancelWorkflow
+        case .deletionOperation: .deleteWorkflow
+        case .resetOperation: .resetWorkflow
+        case .unpauseActivitiesOperation: .unpauseActivity
+        case .resetActivitiesOperation: .resetActivity
+        case .updateActivityOptionsOperation: .updateActivityOptions
+        }
+    }
+
+    var identity: String {
+        switch self {
+        case .terminationOperation(let asked): asked.identity
+        case .signalOperation(let asked): asked.identity
+        case .cancellationOperation(let asked): asked.identity
+        case .deletionOperation(let asked): asked.identity
+        case .resetOperation(let asked): asked.identity
+        case .unpauseActivitiesOperation(let asked): asked.identity
+        case .resetActivitiesOperation(let asked): asked.identity
+        case .updateActivityOptionsOperation(let asked): asked.identity
+        }
+    }
+
+    var withoutContent: Self {
+        switch self {
+        case .terminationOperation: .terminationOperation(.init(identity: identity))
+        case .signalOperation: .signalOperation(.init(identity: identity))
+        case .resetOperation: .resetOperation(.init(identity: identity))
+        case .updateActivityOptionsOperation: .updateActivityOptionsOperation(.init(identity: identity))
+        default: self
+        }
+    }
+
+    /// A filter finds ended runs only for these.
+    var takesEndedRuns: Bool { type == .deleteWorkflow || type == .resetWorkflow }
+
+    var problem: String? {
+        let needsActivities = "the batch job needs a type of activities, or match_all"
+        switch self {
+        case .signalOperation(let asked):
+            return Validation.signal(.init(signalName: asked.signal, input: asked.input, header: asked.header))
+        case .resetOperation(let asked):
+            return asked.target == nil ? "the batch job needs the workflow task or the build to reset to" : nil
+        case .unpauseActivitiesOperation(let asked):
+            return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
+        case .resetActivitiesOperation(let asked):
+            return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
+        case .updateActivityOptionsOperation(let asked):
+            return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
+        case .terminationOperation, .cancellationOperation, .deletionOperation: return nil
+        }
+    }
+
+    /// On the thread of the store.
+    /// - Parameter followsChain: if the run continues as new before the step is applied, the step is for its successor.
+    func step(for run: Execution, of job: BatchJob, followsChain: Bool, _ reader: RunReader) throws
+        -> ExecutionCommand.BatchStep
+    {
+        var step = ExecutionCommand.BatchStep(job: job.number)
+        let (id, runID, reason) = (run.request.workflowID, run.state.runID, job.request.reason)
+        let chain = followsChain ? run.state.firstRunID : ""
+        func activities(_ type: String?, _ command: (String) -> ExecutionCommand) -> [ExecutionCommand] {
+            run.activities.filter { type?.isExactly($0.attributes.activityType?.name ?? "") ?? true }.map {
+                command($0.id)
+            }
+        }
+        var commands: [ExecutionCommand] = []
+        switch self {
+        case .terminationOperation(let asked):
+            let request = Temporal.TerminateWorkflowExecutionRequest(
+                workflowExecution: run.execution, reason: reason, details: asked.details, identity: identity,
+                firstExecutionRunID: chain)
+            commands = [.terminate(.init(request: request))]
+        case .cancellationOperation:
+            let request = Temporal.RequestCancelWorkflowExecutionRequest(
+                workflowExecution: run.execution, identity: identity, firstExecutionRunID: chain, reason: reason)
+            commands = [.cancel(.init(request: request))]
+        case .signalOperation(let asked):
+            let request = Temporal.SignalWorkflowExecutionRequest(
+                workflowExecution: .init(workflowID: id, runID: followsChain ? "" : runID), signalName: asked.signal,
+                input: asked.input, identity: identity, header: asked.header)
+            (commands, step.firstRunID) = ([.signal(.init(request: request))], chain)
+        case .deletionOperation: commands = [.delete(.init(execution: run.execution))]
+        case .resetOperation(let asked):
+            if let request = try asked.request(for: run, of: job, reader) {
+                commands = [.reset(.init(request: request))]
+            } else {
+                step.problem = "workflow '\(id)' has no such workflow task to reset to"
+            }
+        case .unpauseActivitiesOperation(let asked):
+            let type: String? = if case .type(let type) = asked.activity { type } else { nil }
+            commands = activities(type) {
+                .unpauseActivity(
+                    .init(
+                        request: .init(workflowID: id, activityID: $0, runID: runID, jitter: asked.jitter),
+                        resetsAttempts: asked.resetAttempts, resetsHeartbeat: asked.resetHeartbeat))
+            }
+        case .resetActivitiesOperation(let asked):
+            let type: String? = if case .type(let type) = asked.activity { type } else { nil }
+            commands = activities(type) {
+                .resetActivity(
+                    .init(
+                        request: .init(
+                            workflowID: id, activityID: $0, runID: runID, keepPaused: asked.keepPaused,
+                            jitter: asked.jitter,
+                            restoreOriginalOptions: asked.restoreOriginalOptions, resetHeartbeat: asked.resetHeartbeat))
+                )
+            }
+        case .updateActivityOptionsOperation(var asked):
+            let type: String? = if case .type(let type) = asked.activity { type } else { nil }
+            asked.activityOptions?.shortenDurations()
+            commands = activities(type) { [asked] in
+                .activityOptions(
+                    .init(
+                        request: .init(
+                            workflowID: id, activityID: $0, runID: runID, activityOptions: asked.activityOptions,
+                            updateMask: asked.updateMask, restoreOriginal: asked.restoreOriginal)))
+            }
+        }
+        var byteCount = 0
+        for command in commands where byteCount <= BatchCalls.requestByteCountMax * 2 {
+            step.commands.append(command.encoded())
+            byteCount += step.commands.last?.count ?? 0
+        }
+        if byteCount > BatchCalls.requestByteCountMax * 2 {
+            (step.commands, step.problem) = ([], "the changes to the activities of workflow '\(id)' are too large")
+        }
+        return step
+    }
+}
+
+extension Temporal.BatchOperationReset {
+    /// Older clients give only a type.
+    fileprivate var target: Temporal.ResetOptions.Target? {
+        if let options { return options.target }
+        return resetType == .firstWorkflowTask
+            ? .firstWorkflowTask([]) : resetType == .lastWorkflowTask ? .lastWorkflowTask([]) : nil
+    }
+
+    /// Nil: the run has no such task.
+    fileprivate func request(for run: Execution, of job: BatchJob, _ reader: RunReader) throws
+        -> Temporal.ResetWorkflowExecutionRequest?
+    {
+        var (execution, eventID): (Temporal.WorkflowExecution, Int64?) = (run.execution, nil)
+        switch target {
+        case .workflowTaskID(let id): eventID = id
+        case .buildID(let build):
+            let point = run.state.resetPoints.first { $0.buildID.isExactly(build) }
+            guard let point, options?.currentRunOnly != true || point.runID == execution.runID else { return nil }
+            (execution.runID, eventID) = (point.runID, point.firstWorkflowTaskCompletedID)
+        case .firstWorkflowTask, .lastWorkflowTask:
+            guard let history = try reader.run(run.id.index)?.history else { return nil }
+            let isFirst = if case .firstWorkflowTask = target { true } else { false }
+            let ids =
+                isFirst
+                ? stride(from: 1, through: history.count, by: 1) : stride(from: history.count, through: 1, by: -1)
+            eventID = ids.first { history.event($0)?.eventType == .workflowTaskCompleted }
+        case nil: return nil
+        }
+        return eventID.map {
+            .init(
+                workflowExecution: execution, reason: job.request.reason, workflowTaskFinishEventID: $0,
+                requestID: "batch/\(job.number)/\(run.id.index)",
+                resetReapplyType: options?.resetReapplyType ?? resetReapplyType,
+                resetReapplyExcludeTypes: options?.resetReapplyExcludeTypes ?? [], identity: identity)
+        }
+    }
+}

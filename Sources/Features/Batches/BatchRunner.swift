@@ -1,0 +1,171 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// Keeps a runner for each running job, as long as this node leads.
+final class BatchRunners: GroupService {
+    private let workflows: Workflows
+    private var runners: [LogIndex: BatchRunner] = [:]
+
+    init(_ workflows: Workflows) { self.workflows = workflows }
+
+    func tick() {
+        let jobs = workflows.group.isLeader ? workflows.engine[Batches.self]?.running ?? [] : []
+        for (number, runner) in runners where !jobs.contains(where: { $0.number == number }) {
+            runner.restart()
+            runners[number] = nil
+        }
+        for job in jobs {
+            guard let namespace = workflows.engine.namespaces[number: job.namespace] else { continue }
+            let runner = runners[job.number] ?? BatchRunner(workflows, in: namespace.name)
+            runners[job.number] = runner
+            runner.advance(job)
+        }
+    }
+
+    func stop() { for runner in runners.values { runner.restart() } }
+}
+
+/// Reads the runs of one job page by page, and proposes a step for each. After anything unexpected it forgets what it has read, and
+/// continues from the replicated progress of the job.
+private final class BatchRunner {
+    private typealias Step = ExecutionCommand.BatchStep
+
+    /// Runs that a batch job acts on each second, unless it asks for another rate.
+    private static let runsPerSecondDefault: Double = 500
+    /// Steps of one batch job that are proposed and not yet applied. One tick proposes no more.
+    private static let proposalCountMax = 256
+    /// How often a batch job comes back to a run that is too busy, before it counts that as a failure.
+    private static let attemptCountMax = 100
+
+    private let workflows: Workflows
+    private let namespace: String
+    private var steps: ArraySlice<Step> = []
+    /// Where the next page begins. Nil: at the progress of the job.
+    private var next: (doneCount: Int64, position: ListPosition?)?
+    private var hasReadAll = false
+    /// A read of a page, or the preparation of a reset.
+    private var call: JobCall?
+    private var proposalCount = 0
+    /// Counts the restarts, whose earlier steps are refused.
+    private var round = 0
+    private var attempts: (doneCount: Int64, count: Int) = (0, 0)
+    private var allowed: (count: Double, at: Nanoseconds)
+
+    init(_ workflows: Workflows, in namespace: String) {
+        (self.workflows, self.namespace, allowed) = (workflows, namespace, (1, workflows.node.clock.now))
+    }
+
+    func restart() {
+        call.take()?.cancel()
+        (steps, next, hasReadAll, round) = ([], nil, false, round + 1)
+    }
+
+    func advance(_ job: BatchJob) {
+        let (asked, now) = (Double(job.request.maxOperationsPerSecond), workflows.node.clock.now)
+        let rate = asked > 0 ? min(asked, 1e6) : Self.runsPerSecondDefault
+        allowed = (min(allowed.count + rate * Double(now - allowed.at) / 1e9, max(1, rate / 10)), now)
+        let isReset = job.request.operation?.type == .resetWorkflow
+        // The last proposals before a restart may still advance the job.
+        guard next != nil || proposalCount == 0 else { return }
+        while allowed.count >= 1, proposalCount < Self.proposalCountMax, !isReset || call == nil,
+            let step = steps.popFirst()
+        {
+            allowed.count -= 1
+            if isReset { prepareReset(step) } else { propose(step) }
+        }
+        guard call == nil, Double(steps.count) <= rate / 4 else { return }
+        if !hasReadAll {
+            read(job, count: isReset ? 16 : Int(min(max(2 * rate, 8), 2_000)))
+        } else if steps.isEmpty, proposalCount == 0 {
+            end(job, problem: "")
+        }
+    }
+
+    private func end(_ job: BatchJob, problem: String) {
+        restart()
+        proposalCount += 1
+        workflows.group.propose(.endBatch(.init(jobID: job.request.jobID, problem: problem)), in: namespace) {
+            [self] _ in
+            proposalCount -= 1
+        }
+    }
+
+    private func propose(_ asked: Step) {
+        var step = asked
+        step.mayWait = attempts.doneCount != step.doneCount || attempts.count < Self.attemptCountMax
+        proposalCount += 1
+        workflows.group.propose(.batchStep(step), in: namespace) { [self, round] result in
+            proposalCount -= 1
+            guard round == self.round, (try? result.get()) != .done else { return }
+            attempts = (asked.doneCount, attempts.doneCount == asked.doneCount ? attempts.count + 1 : 1)
+            restart()
+        }
+    }
+
+    private func prepareReset(_ asked: Step) {
+        guard case .reset(let reset)? = try? ExecutionCommand(stored: asked.commands.first ?? []) else {
+            return propose(asked)
+        }
+        var step = asked
+        let call = JobCall { [unowned self] status in
+            self.call = nil
+            if status.code == .unavailable { return restart() }
+            (step.commands, step.problem) = ([], status.message)
+            propose(step)
+        }
+        self.call = call
+        workflows.prepareReset(reset.request, in: namespace, for: call) { [self] reset in
+            guard !call.isCancelled else { return }
+            self.call = nil
+            step.commands = [ExecutionCommand.reset(reset).encoded()]
+            propose(step)
+        }
+    }
+
+    private func read(_ job: BatchJob, count: Int) {
+        let call = JobCall { [unowned self] status in
+            let isLasting = status.code == .invalidArgument || status.code == .deadlineExceeded
+            if isLasting { end(job, problem: status.message) } else { restart() }
+        }
+        self.call = call
+        let lists = VisibilityCalls(workflows: workflows)
+        guard let filter = lists.filter(job.request.visibilityQuery, call) else { return }
+        let (doneCount, position) = next ?? (job.doneCount, job.position)
+        lists.search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
+            try BatchPage(of: job, after: position, doneCount: doneCount, count: count, search, condition)
+        } completion: { [self] page in
+            guard !call.isCancelled else { return }
+            (self.call, steps, hasReadAll) = (nil, ArraySlice(steps + page.steps), page.isLast)
+            next = (doneCount + Int64(page.steps.count), page.steps.last?.position ?? position)
+        }
+    }
+}
+
+/// Stands for the caller that the work of a job lacks.
+private final class JobCall: ServiceCall {
+    var onCancel: (() -> Void)?
+    private(set) var isCancelled = false
+    private var onFailure: ((GRPCStatus) -> Void)?
+
+    init(onFailure: @escaping (GRPCStatus) -> Void) { self.onFailure = onFailure }
+
+    var trace: TraceContext? { nil }
+
+    func respond(_ bytes: [UInt8]) {}
+
+    func fail(_ status: GRPCStatus) {
+        isCancelled = true
+        onFailure.take()?(status)
+    }
+
+    func cancel() {
+        (isCancelled, onFailure) = (true, nil)
+        onCancel.take()?()
+    }
+}

@@ -1,0 +1,151 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The batch jobs of all namespaces, with their progress. The leader carries them out: see `BatchRunner`.
+package final class Batches: Feature, JobKeeper {
+    /// Batch jobs of one namespace that run at the same time.
+    static let runningCountPerNamespaceMax = 8
+    /// Batch jobs of a cluster that run at the same time.
+    static let runningCountMax = 64
+    /// Ended batch jobs that a cluster remembers. The one that began first is forgotten first.
+    static let endedCountMax = 1_000
+    /// The filter or the reason of a batch job, as far as it is remembered after the job's end; and why a job has failed.
+    private static let keptTextByteCountMax = 2_000
+
+    /// In the order of their starts.
+    private(set) var running: [BatchJob] = []
+    private var ended: [BatchJob] = []
+    /// Since the last batch of the store.
+    private var changed: Set<LogIndex> = []
+
+    package static var tables: Tables {
+        Tables(
+            creation: "CREATE TABLE IF NOT EXISTS batch_jobs (number INTEGER PRIMARY KEY, job BLOB NOT NULL);",
+            removal: "DELETE FROM batch_jobs;")
+    }
+
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
+        try stored?.database.each("SELECT job FROM batch_jobs ORDER BY number") { row in
+            let job = try BatchJob(stored: row.bytes(0))
+            if job.state == .running { running.append(job) } else { ended.append(job) }
+        }
+    }
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        BatchCalls(workflows: workflows).register(on: router)
+        workflows.add(BatchRunners(workflows))
+    }
+
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        guard batch.replacesMachine || !changed.isEmpty else { return }
+        for job in running + ended where changed.remove(job.number) != nil || batch.replacesMachine {
+            batch.execute(
+                "INSERT OR REPLACE INTO batch_jobs VALUES (?, ?)", .number(job.number.rawValue), .bytes(job.encoded()))
+        }
+        for number in changed.ordered() {
+            batch.execute("DELETE FROM batch_jobs WHERE number = ?", .number(number.rawValue))
+        }
+        changed = []
+    }
+
+    package func hasSameState(as other: any Component) -> Bool {
+        (other as? Batches).map { running == $0.running && ended == $0.ended } ?? false
+    }
+
+    /// The newest first.
+    func jobs(in namespace: Namespace.Number) -> [BatchJob] {
+        (running + ended).filter { $0.namespace == namespace }.ordered { $0.number > $1.number }
+    }
+
+    func job(_ id: String, in namespace: Namespace.Number) -> BatchJob? {
+        [running, ended].joined().first { $0.namespace == namespace && $0.request.jobID.isExactly(id) }
+    }
+
+    // MARK: - Applying
+
+    package func apply(_ command: ExecutionCommand, at milliseconds: Int64, in engine: ExecutionMachine)
+        throws(ExecutionRejection) -> ExecutionResult?
+    {
+        switch command {
+        case .startBatch(let start): try apply(start, at: milliseconds, in: engine)
+        case .endBatch(let end): try apply(end, at: milliseconds, in: engine.scopeNumber)
+        default: return nil
+        }
+        return .done
+    }
+
+    private func apply(_ start: ExecutionCommand.StartBatch, at milliseconds: Int64, in engine: ExecutionMachine)
+        throws(ExecutionRejection)
+    {
+        let (id, namespace) = (start.request.jobID, engine.scopeNumber)
+        if let known = job(id, in: namespace) {
+            // A repeated call must not act on the runs again.
+            guard known.fingerprint != start.fingerprint else { return }
+            throw .precondition("another batch job has the id '\(id)' already: choose a new id")
+        }
+        let orphans = running.filter { engine.namespaces[number: $0.namespace] == nil }.map(\.number)
+        running.removeAll { orphans.contains($0.number) }
+        changed.formUnion(orphans)
+        guard running.count < Self.runningCountMax,
+            running.count(where: { $0.namespace == namespace }) < Self.runningCountPerNamespaceMax
+        else {
+            throw .exhausted(
+                "\(Self.runningCountPerNamespaceMax) batch jobs may run in a namespace, and \(Self.runningCountMax) in a cluster: "
+                    + "wait for one, or stop it")
+        }
+        running.append(
+            BatchJob(
+                number: engine.entryIndex, namespace: namespace, request: start.request, fingerprint: start.fingerprint,
+                state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
+                position: start.position))
+        changed.insert(engine.entryIndex)
+    }
+
+    private func apply(_ end: ExecutionCommand.EndBatch, at milliseconds: Int64, in namespace: Namespace.Number)
+        throws(ExecutionRejection)
+    {
+        guard
+            let place = running.firstIndex(where: { $0.namespace == namespace && $0.request.jobID.isExactly(end.jobID) }
+            )
+        else { throw .notFound("no batch job '\(end.jobID)' is running") }
+        var job = running.remove(at: place)
+        (job.state, job.closedMilliseconds, job.position) = (
+            end.problem.isEmpty ? .completed : .failed, milliseconds, nil
+        )
+        if end.problem.isEmpty { job.totalCount = job.doneCount } else { job.problem = Self.shortened(end.problem) }
+        job.request = .init(
+            visibilityQuery: Self.shortened(job.request.visibilityQuery), jobID: end.jobID,
+            reason: Self.shortened(job.request.reason), operation: job.request.operation?.withoutContent)
+        ended.insert(job, at: ended.firstIndex { $0.number > job.number } ?? ended.count)
+        changed.insert(job.number)
+        if ended.count > Self.endedCountMax { changed.insert(ended.removeFirst().number) }
+    }
+
+    private static func shortened(_ text: String) -> String {
+        String(decoding: text.utf8.prefix(keptTextByteCountMax), as: UTF8.self)
+    }
+
+    package func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool {
+        running.contains { $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount }
+    }
+
+    package func didTake(_ step: ExecutionCommand.BatchStep, problem: String?) {
+        guard let place = running.firstIndex(where: { $0.number == step.job }) else { return }
+        running[place].position = step.position
+        if let problem {
+            running[place].failedCount += 1
+            running[place].problem = Self.shortened(problem)
+        } else {
+            running[place].completedCount += 1
+        }
+        changed.insert(step.job)
+    }
+}
+
+extension BatchJob {
+    var doneCount: Int64 { completedCount + failedCount }
+}

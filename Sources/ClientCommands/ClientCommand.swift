@@ -44,6 +44,9 @@ package struct NamespaceOption: ParsableArguments {
     package var namespace: String = ""
 
     package init() {}
+
+    /// For Temporal's API, which has no empty name.
+    var name: String { namespace.isEmpty ? defaultNamespace : namespace }
 }
 
 package enum OutputFormat: String, ExpressibleByArgument { case table, json }

@@ -1,6 +1,5 @@
 import ArgumentParser
 import FoundationEssentials
-import RaftoralBase
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
@@ -15,8 +14,8 @@ extension WorkflowCommands {
         @Option(name: .shortAndLong, help: "Only runs that match this list filter of Temporal.") var query: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let name = scope.namespace.isEmpty ? defaultNamespace : scope.namespace
-            let answer = try await client.call(Temporal.CountWorkflowExecutionsRequest(namespace: name, query: query))
+            let answer = try await client.call(
+                Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
             let groups = answer.groups.map { CountView.Group(values: $0.groupValues.map(Self.text), count: $0.count) }
             guard options.output == .table else { return Console.json(CountView(count: answer.count, groups: groups)) }
             guard !groups.isEmpty else { return Console.out("\(answer.count)") }

@@ -51,7 +51,7 @@ struct RaftoralCommand: ParsableCommand {
         version: Version.text,
         subcommands: [
             ServeCommand.self, WorkflowCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self,
-            LogCommand.self,
+            BatchCommand.self, QueueCommand.self, LimitCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)

@@ -1,0 +1,106 @@
+import ArgumentParser
+import RaftoralMessages
+
+/// `raftoral limit …`
+package struct LimitCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "limit", abstract: "Limit how many workflows or activities run at once.",
+        discussion: "What exceeds a limit is accepted, and waits in order. Workers need no change.",
+        subcommands: [Set.self, Remove.self, List.self])
+
+    package init() {}
+
+    struct Target: ParsableArguments {
+        @Option(help: "The workflows of this type.") var type: String = ""
+        @Option(help: "With --type: for each value of this search attribute.") var per: String = ""
+        @Option(help: "The activities of this task queue.") var queue: String = ""
+        @Flag(help: "With --queue: for each fairness key.") var perKey = false
+
+        func validate() throws {
+            guard type.isEmpty != queue.isEmpty else { throw ValidationError("Give either --type or --queue.") }
+            guard type.isEmpty ? per.isEmpty : !perKey else {
+                throw ValidationError("--per belongs to --type, and --per-key to --queue.")
+            }
+        }
+
+        func limit(count: UInt32 = 0) -> RunningLimit {
+            RunningLimit(type: type, taskQueue: queue, count: count, attribute: per, perKey: perKey)
+        }
+    }
+
+    struct Set: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set or change a limit.",
+            discussion: "One import for each customer: raftoral limit set 1 --type Import --per Customer")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @Argument(help: "How many may run at once. 0 lets none begin.") var count: UInt32
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let limit = target.limit(count: count)
+            _ = try await client.call(SetLimitRequest(limit: limit, namespace: scope.namespace), kind: .write)
+            Console.answer(
+                options.output, LimitView(.init(limit: limit)).setting, "✓ \(limit.subject): at most \(count) at once")
+        }
+    }
+
+    struct Remove: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Remove a limit. What waits for it begins.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let limit = target.limit()
+            _ = try await client.call(
+                SetLimitRequest(limit: limit, removes: true, namespace: scope.namespace), kind: .write)
+            Console.answer(options.output, ["removed": limit.subject], "✓ \(limit.subject): no limit")
+        }
+    }
+
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "List the limits, with what runs and what waits.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let limits = try await client.call(ListLimitsRequest(namespace: scope.namespace)).limits
+            guard options.output == .table else { return Console.json(["limits": limits.map(LimitView.init)]) }
+            Console.table(
+                ["OF", "LIMIT", "RUNNING", "WAITING"],
+                limits.map { [$0.limit.subject, "\($0.limit.count)", "\($0.runningCount)", "\($0.waitingCount)"] })
+        }
+    }
+}
+
+extension RunningLimit {
+    fileprivate var subject: String {
+        type.isEmpty
+            ? "activities of \(taskQueue)\(perKey ? ", for each fairness key" : "")"
+            : "workflows of \(type)\(attribute.isEmpty ? "" : ", for each \(attribute)")"
+    }
+}
+
+private struct LimitView: Encodable {
+    var type, queue, per: String
+    var perKey: Bool
+    var limit: UInt32
+    var running, waiting: UInt64?
+
+    init(_ usage: LimitUsage) {
+        (type, queue, per, perKey) = (
+            usage.limit.type, usage.limit.taskQueue, usage.limit.attribute, usage.limit.perKey
+        )
+        (limit, running, waiting) = (usage.limit.count, usage.runningCount, usage.waitingCount)
+    }
+
+    var setting: Self {
+        var view = self
+        (view.running, view.waiting) = (nil, nil)
+        return view
+    }
+}

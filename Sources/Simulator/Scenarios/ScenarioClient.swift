@@ -161,6 +161,21 @@ final class ScenarioClient {
         }
     }
 
+    /// Starts the runs one after the other.
+    func start(_ requests: ArraySlice<Temporal.StartWorkflowExecutionRequest>, completion: @escaping () -> Void) {
+        guard let request = requests.first else { return completion() }
+        expect("liveness", "the start of \(request.workflowID)")
+        call(Path.startWorkflowExecution, request, Temporal.StartWorkflowExecutionResponse.self) { [unowned self] _ in
+            start(requests.dropFirst(), completion: completion)
+        }
+    }
+
+    func terminateAndFinish(_ ids: ArraySlice<String>) {
+        guard let id = ids.first else { return finish() }
+        expect("liveness", "the termination of \(id)")
+        terminate(id) { [unowned self] in terminateAndFinish(ids.dropFirst()) }
+    }
+
     /// To the newest run of the scenario's workflow. The text is the signal's name and its request id.
     func signal(_ text: String, completion: @escaping (_ isAcknowledged: Bool) -> Void = { _ in }) {
         let request = Temporal.SignalWorkflowExecutionRequest(

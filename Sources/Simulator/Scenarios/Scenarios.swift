@@ -20,9 +20,15 @@ public enum ScenarioKind: Sendable {
     case rate
     /// Ended runs of a namespace expire, and the namespace is deleted.
     case retention
+    /// Runs and their activities wait for limits.
+    case limits
+    /// A batch job signals some runs.
+    case batch
+    /// Tasks of two priorities and two fairness keys wait.
+    case priorities
 
     public static let ordinary: [ScenarioKind] = [
-        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention,
+        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -34,6 +40,9 @@ public enum ScenarioKind: Sendable {
         case .stickyQueue: StickyScenario(client)
         case .rate: RateScenario(client)
         case .retention: RetentionScenario(client)
+        case .limits: LimitScenario(client)
+        case .batch: BatchScenario(client)
+        case .priorities: PriorityScenario(client)
         }
     }
 }

@@ -1,0 +1,50 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The first tasks of a large tenant, a small one and an urgent run wait. One worker takes them one after the other.
+final class PriorityScenario: Scenario {
+    let client: ScenarioClient
+    private let ids: [String]
+    private var order: [String] = []
+
+    init(_ client: ScenarioClient) {
+        self.client = client
+        ids = ["large-0", "large-1", "large-2", "large-3", "small", "urgent"].map { "\(client.name)-\($0)" }
+    }
+
+    func begin() {
+        let requests = ids.map { id in
+            var request = client.startRequest(id)
+            request.priority = Temporal.Priority(
+                priorityKey: id == ids.last ? 1 : 0, fairnessKey: id.contains("large") ? "large" : "small"
+            ).encoded()
+            return request
+        }
+        client.start(requests[...]) { [unowned self] in poll() }
+    }
+
+    private func poll() {
+        guard order.count < ids.count else { return check() }
+        client.expect("every task of every key leaves its queue", "task \(order.count + 1)")
+        let request = Temporal.PollWorkflowTaskQueueRequest(
+            namespace: "default", taskQueue: .init(name: client.name, kind: .normal))
+        client.call(
+            ScenarioClient.Path.pollWorkflowTaskQueue, request, Temporal.PollWorkflowTaskQueueResponse.self,
+            waitSeconds: 4
+        ) { [unowned self] result in
+            guard let id = (try? result.get())?.workflowExecution?.workflowID, !order.contains(id) else {
+                return poll()
+            }
+            order.append(id)
+            client.terminate(id) { [unowned self] in poll() }
+        }
+    }
+
+    /// A task whose answer is lost comes again later.
+    private func check() {
+        if client.isCalm, order.first != ids.last || !order.prefix(3).contains(ids[4]) {
+            client.fail("urgent tasks leave first, and keys take turns", "the order was \(order)")
+        }
+        client.finish()
+    }
+}

@@ -17,6 +17,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import growth_queues
 from growth_nodes import Failed, Grown, Node, free_port, run
 from measure import PROGRAMS, ROOT, Load, body, field, frame, print_circumstances, table, wait_until
 
@@ -287,6 +288,7 @@ ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "waiting": (Growth.waiting, 16), "restart": (Growth.waiting, 14), "election": (Growth.waiting, 52),
     "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
+    "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
 }  # fmt: skip
 
 

@@ -51,6 +51,7 @@ final class QueueOrderTests: XCTestCase {
 
         /// The answer to the oldest poll that has one. A poll without one stays.
         private func poll(_ kind: TaskQueueKey.Kind) -> [UInt8]? {
+            group.commit()
             if polls.isEmpty {
                 polls.append(TestCall())
                 let key = TaskQueueKey(0, name: "q", kind: kind)
@@ -290,6 +291,6 @@ final class QueueOrderTests: XCTestCase {
         XCTAssertNotEqual(configure("q", keys: 5_000..<5_001), .done)
         let acceptedCount = (0..<QueueSettings.countMax).count { configure("q\($0)", keys: 0..<1) == .done }
         XCTAssertEqual(acceptedCount, QueueSettings.countMax - 1)
-        XCTAssertLessThan((0..<130).count { configure("q\($0)", keys: 0..<1_000) == .done }, 130)
+        XCTAssertLessThan((0..<16).count { configure("q\($0)", keys: 0..<1_000) == .done }, 16)
     }
 }

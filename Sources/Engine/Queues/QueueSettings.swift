@@ -8,7 +8,7 @@ extension QueueSettings {
     /// Fairness keys of one task queue that have a configured weight.
     static let weightCountMax = 1_000
     /// The settings of all task queues and workflow types of a cluster.
-    static let byteCountMax = 8 << 20
+    static let byteCountMax = 1 << 20
 
     /// Of what runs at once. Nil: there is none.
     package var limit: Int? { config.queueConcurrencyLimit?.concurrencyLimit.map { Int($0.concurrentTasks) } }

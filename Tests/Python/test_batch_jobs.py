@@ -68,6 +68,18 @@ def test_a_list_counts_what_is_missing_and_a_repeated_start_does_nothing(loaded)
     assert run_job(player, "no task", executions=runs[:1], reset_operation={"reset_type": 2}) == ("COMPLETED", 1, 0, 1)
 
 
+def test_a_run_that_continues_during_the_job_hands_its_signal_on(loaded):
+    player, again = loaded.player, command("continue_as_new_workflow_execution")
+    player.run(again)
+    task = player.task()
+    # The job takes the newest runs first, and has not read this one when it continues.
+    loaded.start(12, task_queue={"name": "other"})
+    start_job(player, "job", visibility_query="WorkflowType = 'Order'", max_operations_per_second=4, **SIGNAL)
+    player.complete(task, again)
+    assert ended_job(player, "job") == ("COMPLETED", 13, 13, 0)
+    assert sum(event.HasField("workflow_execution_signaled_event_attributes") for event in player.history().history.events) == 1
+
+
 def test_jobs_for_activities(loaded):
     player = loaded.player
     player.run(player.schedule("a"), player.schedule("b", activity_type={"name": "Ship"}))

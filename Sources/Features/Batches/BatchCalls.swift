@@ -35,7 +35,8 @@ struct BatchCalls {
         // The job is for the runs that exist now.
         lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
             var start = start
-            start.totalCount = try search.count(start.request.restricting(condition)).values.reduce(0, +)
+            start.totalCount = try search.count(start.request.restricting(condition, to: [.running])).values.reduce(
+                0, +)
             start.position = try search.beginning()
             return start
         } completion: {
@@ -119,8 +120,8 @@ extension BatchJob {
 }
 
 extension Temporal.StartBatchOperationRequest {
-    func restricting(_ condition: Condition) -> Condition {
-        operation?.takesEndedRuns == true ? condition : .all(condition.conjuncts + [.status(in: [.running])])
+    func restricting(_ condition: Condition, to statuses: [Temporal.WorkflowExecutionStatus]) -> Condition {
+        operation?.takesEndedRuns == true ? condition : .all(condition.conjuncts + [.status(in: statuses)])
     }
 
     fileprivate func problem(byteCount: Int) -> String? {

@@ -31,13 +31,20 @@ struct BatchPage: Sendable {
             return failure == nil && page.steps.count < count && page.byteCount <= Self.byteCountMax
         }
         if let position {
-            let condition = job.request.restricting(condition)
+            // A run that has continued as new since the job began stands for its successor, which the list does not have.
+            let condition = job.request.restricting(condition, to: [.running, .continuedAsNew])
+            var isPastRunning = false
             let next = try search.list(condition, after: position, expectedCount: count) { run, _ in
-                add(run.request.workflowID, position: position.moved(to: run)) {
+                let moved = position.moved(to: run)
+                isPastRunning =
+                    job.request.operation?.takesEndedRuns != true
+                    && moved.closedMilliseconds < RunTables.openMilliseconds
+                guard !isPastRunning else { return false }
+                return add(run.request.workflowID, position: moved) {
                     try job.request.operation?.step(for: run, of: job, followsChain: true, reader)
                 }
             }
-            page.isLast = next == nil
+            page.isLast = next == nil || isPastRunning
         } else {
             for execution in job.request.executions.dropFirst(Int(doneCount)) {
                 let name = RunName(workflowID: execution.workflowID, runID: execution.runID, in: job.namespace)

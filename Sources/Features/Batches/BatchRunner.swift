@@ -73,17 +73,21 @@ private final class BatchRunner {
         let isReset = job.request.operation?.type == .resetWorkflow
         // The last proposals before a restart may still advance the job.
         guard next != nil || proposalCount == 0 else { return }
-        while allowed.count >= 1, proposalCount < Self.proposalCountMax, !isReset || call == nil,
-            let step = steps.popFirst()
-        {
-            allowed.count -= 1
-            if isReset { prepareReset(step) } else { propose(step) }
-        }
+        proposeSteps(isReset: isReset)
         guard call == nil, Double(steps.count) <= rate / 4 else { return }
         if !hasReadAll {
             read(job, count: isReset ? 16 : Int(min(max(2 * rate, 8), 2_000)))
         } else if steps.isEmpty, proposalCount == 0 {
             end(job, problem: "")
+        }
+    }
+
+    private func proposeSteps(isReset: Bool) {
+        while allowed.count >= 1, proposalCount < Self.proposalCountMax, !isReset || call == nil,
+            let step = steps.popFirst()
+        {
+            allowed.count -= 1
+            if isReset { prepareReset(step) } else { propose(step) }
         }
     }
 
@@ -120,11 +124,14 @@ private final class BatchRunner {
             propose(step)
         }
         self.call = call
+        var hasReturned = false
+        defer { hasReturned = true }
         workflows.prepareReset(reset.request, in: namespace, for: call) { [self] reset in
             guard !call.isCancelled else { return }
             self.call = nil
             step.commands = [ExecutionCommand.reset(reset).encoded()]
             propose(step)
+            if hasReturned { proposeSteps(isReset: true) }
         }
     }
 

@@ -24,7 +24,7 @@ extension Execution {
         return SearchAttributeValue.unescaped(text)
     }
 
-    /// An ancestor has a slot of the limit that this run waits for. If that one waits for this run, both may wait for ever.
+    /// An ancestor has a slot of the limit that this run waits for. If that one waits for this run, both may wait indefinitely.
     package var waitsBehindAncestor: Bool {
         guard waitsForLimit, let limit, let own = state.slot, let slots = state.parent?.slots else { return false }
         return slots.contains { $0.queue.isExactly(own.queue) && (limit.limit != nil || $0.key.isExactly(own.key)) }

@@ -8,11 +8,11 @@ import RaftoralWorkflows
 /// The batch jobs of all namespaces, with their progress. The leader carries them out: see `BatchRunner`.
 package final class Batches: Feature, JobKeeper {
     /// Batch jobs of one namespace that run at the same time.
-    static let runningCountPerNamespaceMax = 8
+    static let jobCountPerNamespaceMax = 8
     /// Batch jobs of a cluster that run at the same time.
-    static let runningCountMax = 64
+    static let jobCountMax = 64
     /// Ended batch jobs that a cluster remembers. The one that began first is forgotten first.
-    static let endedCountMax = 1_000
+    static let endedJobCountMax = 1_000
     /// The filter or the reason of a batch job, as far as it is remembered after the job's end; and why a job has failed.
     private static let keptTextByteCountMax = 2_000
 
@@ -90,11 +90,11 @@ package final class Batches: Feature, JobKeeper {
         let orphans = running.filter { engine.namespaces[number: $0.namespace] == nil }.map(\.number)
         running.removeAll { orphans.contains($0.number) }
         changed.formUnion(orphans)
-        guard running.count < Self.runningCountMax,
-            running.count(where: { $0.namespace == namespace }) < Self.runningCountPerNamespaceMax
+        guard running.count < Self.jobCountMax,
+            running.count(where: { $0.namespace == namespace }) < Self.jobCountPerNamespaceMax
         else {
             throw .exhausted(
-                "\(Self.runningCountPerNamespaceMax) batch jobs may run in a namespace, and \(Self.runningCountMax) in a cluster: "
+                "\(Self.jobCountPerNamespaceMax) batch jobs may run in a namespace, and \(Self.jobCountMax) in a cluster: "
                     + "wait for one, or stop it")
         }
         running.append(
@@ -122,7 +122,7 @@ package final class Batches: Feature, JobKeeper {
             reason: Self.shortened(job.request.reason), operation: job.request.operation?.withoutContent)
         ended.insert(job, at: ended.firstIndex { $0.number > job.number } ?? ended.count)
         changed.insert(job.number)
-        if ended.count > Self.endedCountMax { changed.insert(ended.removeFirst().number) }
+        if ended.count > Self.endedJobCountMax { changed.insert(ended.removeFirst().number) }
     }
 
     private static func shortened(_ text: String) -> String {

@@ -26,7 +26,7 @@ let imports: KeyValuePairs = [
     "Features": "Storage Transport Protobuf Messages TemporalMessages Model Engine Router Cluster Workflows",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging",
+        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
     "Raftoral":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Cluster Model Runtime Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",

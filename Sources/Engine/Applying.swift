@@ -114,7 +114,7 @@ extension ExecutionMachine {
         }
         return Change(
             index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
-            injectedBugs: injectedBugs)
+            injectedBugs: injectedBugs, zones: zones)
     }
 
     func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
@@ -255,6 +255,8 @@ extension ExecutionMachine {
         case .deleteNamespace(let deletion):
             try apply(deletion, &change)
             return .done
+        case .createSchedule, .updateSchedule, .patchSchedule, .deleteSchedule, .advanceSchedule, .timeZone:
+            return try applyToSchedules(command, &change)
         default:
             entryIndex = change.index
             for component in components {

@@ -19,6 +19,9 @@ public final class ExecutionMachine {
     public let variables = Variables()
     /// The state of features. Each applies the commands that it knows.
     public var components: [any Component] = []
+    /// One of them.
+    package var scheduler: (any Scheduler)?
+    package var zones = TimeZones()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
     public package(set) var namespaces = Namespaces()
@@ -140,6 +143,7 @@ public final class ExecutionMachine {
         scope.runningCount -= 1
         countAsClosed(run)
         change.effects.append(.closed(run.id.index))
+        if run.successor == nil { scheduler?.didEnd(run, at: change.now) }
         if change.evicts { forgetEndedRuns(&change) }
     }
 
@@ -252,7 +256,7 @@ public final class ExecutionMachine {
             && namespaces.all.map(\.slotCounts) == other.namespaces.all.map(\.slotCounts)
             && namespaces.all.map(\.record) == other.namespaces.all.map(\.record) && storedState == other.storedState
             && storedSettings == other.storedSettings && proposals == other.proposals
-            && variables.hasSameState(as: other.variables)
+            && variables.hasSameState(as: other.variables) && zones == other.zones
             && components.elementsEqual(other.components, by: { $0.hasSameState(as: $1) })
     }
 

@@ -63,6 +63,7 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case namespaceNotFound(String)
     case namespaceExists(String)
     case namespaceDeprecated(String)
+    case scheduleExists(String)
     /// The command was made for another state, such as one with fewer forgotten runs: whoever proposed it has to look again.
     case outdated
 }

@@ -57,6 +57,8 @@ public struct Rules: Equatable, Sendable {
     var recordsDetails: Bool { isLevel7 }
     /// Links, conflict options, jitter and the parts of a priority take effect.
     var obeysAllFields: Bool { isLevel7 }
+    /// A cron schedule may name a time zone. Before: only UTC.
+    var takesZones: Bool { isLevel7 }
 
     /// The command as a program of level 6 reads it.
     static func withoutNewFields(_ command: ExecutionCommand) -> ExecutionCommand {

@@ -69,7 +69,8 @@ public enum Validation {
                 "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
-        return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start) ?? event(start.byteCount)
+        return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, takesZones: true)
+            ?? event(start.byteCount)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
@@ -79,12 +80,14 @@ public enum Validation {
     }
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
-    private static func run(_ run: Temporal.StartWorkflowExecutionRequest) -> String? {
+    private static func run(_ run: Temporal.StartWorkflowExecutionRequest, takesZones: Bool) -> String? {
         // The length first: every node parses the schedule on its event loop, for each run.
         if let problem = name(run.cronSchedule, "CronSchedule") { return problem }
-        if !run.cronSchedule.isEmpty, CronSchedule(run.cronSchedule) == nil {
-            return
-                "Invalid CronSchedule: it has 5 fields that name a possible time in UTC, or is one like @daily or @every 90s."
+        // The fields are valid in any zone, or in none.
+        let zones = takesZones ? CronSchedule.zoneName(in: run.cronSchedule).map { [$0: TimeZoneRules.utc] } : nil
+        if !run.cronSchedule.isEmpty, CronSchedule(run.cronSchedule, zones: zones ?? [:]) == nil {
+            return "Invalid CronSchedule: it has 5 fields that name a possible time\(takesZones ? "" : " in UTC"), "
+                + "or is one like @daily or @every 90s."
         }
         let names =
             name(run.workflowID, "WorkflowId") ?? name(run.workflowType?.name, "WorkflowType")
@@ -96,6 +99,11 @@ public enum Validation {
         let waits = duration(run.workflowStartDelay, "WorkflowStartDelay") ?? policy(run.retryPolicy)
         let sizes = payload(run.input.count) ?? payload(run.listedByteCount, "Memo")
         return names ?? timeouts ?? waits ?? sizes
+    }
+
+    static func zone(of cronSchedule: String, among zones: TimeZones) -> String? {
+        guard let name = CronSchedule.zoneName(in: cronSchedule), zones[name] == nil else { return nil }
+        return "Invalid CronSchedule: unknown time zone '\(name.prefix(100))': name one such as Europe/Berlin."
     }
 
     // MARK: - Commands
@@ -137,7 +145,11 @@ public enum Validation {
     }
 
     /// What is wrong with the command, whatever the state of its run.
-    static func command(_ command: Temporal.Command) -> CommandProblem? {
+    static func command(_ command: Temporal.Command, _ change: borrowing Change) -> CommandProblem? {
+        let (takesZones, zones) = (change.rules.takesZones, change.zones)
+        func run(_ request: Temporal.StartWorkflowExecutionRequest) -> String? {
+            Self.run(request, takesZones: takesZones) ?? zone(of: request.cronSchedule, among: zones)
+        }
         func bad(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String?) -> CommandProblem? {
             reason.map { CommandProblem(cause: cause, reason: $0) }
         }

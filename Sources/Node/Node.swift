@@ -19,6 +19,7 @@ public final class Node {
         NamespaceManagement.self,
         QueueManagement.self,
         Batches.self,
+        Schedules.self,
         LegacyState.self,
     ]
 
@@ -31,6 +32,7 @@ public final class Node {
         }
         self.cluster = cluster
         workflows = Workflows(cluster.group, machine, registry: registry)
+        workflows.zones.files = SystemZones.read
         workflows.register(on: cluster.router)
         for feature in Self.features { feature.start(in: workflows, cluster.router) }
         cluster.add(workflows)

@@ -16,6 +16,7 @@ package final class Workflows: GroupService {
     package let node: NodeContext
     package let machine: EngineMachine
     package let runs: Runs
+    package let zones: ZoneLoader
     let dispatcher: TaskDispatcher
     let registry: WorkflowRegistry
     let ownership: RunOwnership
@@ -28,7 +29,8 @@ package final class Workflows: GroupService {
         dispatcher = TaskDispatcher(group, machine)
         ownership = RunOwnership(group, machine, registry: registry)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
-        jobs = [SettingsReconciler(group, machine)]
+        zones = ZoneLoader(group, machine)
+        jobs = [SettingsReconciler(group, machine), zones]
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in
@@ -96,6 +98,9 @@ package final class Workflows: GroupService {
             return MessageResponse(success: false, error: refusal.description).encoded()
         }
     }
+
+    /// The newest one of a Swift workflow that this node has.
+    package func highestVersion(of type: String) -> UInt32? { registry.highestVersion(of: type) }
 
     package var workers: WorkerList {
         get { dispatcher.workers }
@@ -196,15 +201,21 @@ package final class Workflows: GroupService {
     /// True when no Swift workflow does anything until time passes, or a call comes.
     package var isAtRest: Bool {
         group.isLeader && group.proposalCount == 0 && deadlines.inFlightCount == 0 && runs.loader.isIdle
-            && ownership.runtime.isAtRest
+            && ownership.runtime.isAtRest && timedJobs.allSatisfy { $0.inFlightCount == 0 }
             && (millisecondsToNextDeadline ?? 1) > 0
     }
 
     /// Until time brings something to a workflow; 0: it has. Nil: time alone brings nothing.
     package var millisecondsToNextDeadline: Int64? {
-        engine.nextDeadlineMilliseconds.map { max(0, $0 - group.milliseconds) }
+        let times = [engine.nextDeadlineMilliseconds] + timedJobs.map { $0.nextDueMilliseconds }
+        return times.compactMap { $0 }.min().map { max(0, $0 - group.milliseconds) }
     }
 
+    private var timedJobs: [any TimedJob] { jobs.compactMap { $0 as? any TimedJob } }
+
     /// Looks for what is due, without waiting for the next tick.
-    package func timeHasPassed() { deadlines.advanceDueRuns() }
+    package func timeHasPassed() {
+        deadlines.advanceDueRuns()
+        for job in timedJobs { job.tick() }
+    }
 }

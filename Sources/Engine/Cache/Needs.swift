@@ -61,6 +61,9 @@ enum Target {
         case .admit(let admission): self = .own(admission.run)
         case .batchStep(let step): self = step.subject.map(Self.init) ?? .none
         case .configureQueue, .endCount, .startBatch, .endBatch: self = .none
+        case .advanceSchedule(let advance):
+            self = advance.workflowID.isEmpty ? .none : .workflow(id: advance.workflowID, runID: "")
+        case .createSchedule, .updateSchedule, .patchSchedule, .deleteSchedule, .timeZone: self = .none
         case .searchAttributes, .adoptFunctions, .resetPiece, .raiseLevel, .registerNamespace, .updateNamespace,
             .deleteNamespace:
             self = .none

@@ -174,6 +174,7 @@ extension ExecutionMachine {
         guard scope !== namespaces.standard else { throw .precondition("the namespace 'default' cannot be deleted") }
         guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }
         namespaces.remove(scope)
+        scheduler?.didDelete(scope)
         runningCount -= scope.runningCount
         let functions = cache.unorderedRuns.filter { $0.space === scope && $0.isFunction && $0.isRunning }
         functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }

@@ -41,6 +41,7 @@ extension ExecutionMachine {
         }
         let run = insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
+        scheduler?.didResume(run, at: change.now)
         return update(run, &change) { run, change in
             run.failTask(at: point, of: base, request.reason, change)
             for later in chain {

@@ -1,13 +1,15 @@
 import RaftoralTemporalMessages
 
 /// When the runs of a workflow begin: `minute hour day-of-month month day-of-week`, `@daily` and the like, or `@every 90s`.
-/// Times are UTC: every node has to find the same ones, whatever time zones it knows.
+/// Times are UTC, or those of the zone that `CRON_TZ=` names before the fields.
 public struct CronSchedule: Equatable, Sendable {
     private enum Kind: Equatable {
         case every(milliseconds: Int64)
         case fields(minutes: Set<Int>, hours: Set<Int>, days: Set<Int>, months: Set<Int>, weekdays: Set<Int>)
     }
     private let kind: Kind
+    /// Nil: UTC.
+    private var zone: TimeZoneRules?
     /// Whether days of the month, or of the week, are restricted: a day counts when one of two restrictions takes it.
     private var isAnyDay = true
     private var isAnyWeekday = true
@@ -21,9 +23,12 @@ public struct CronSchedule: Equatable, Sendable {
     private static let dayNames = "sun mon tue wed thu fri sat".split(separator: " ")
 
     /// Nil for text that is no schedule, or names no day, such as the 30th of February.
-    public init?(_ text: String) {
+    /// - Parameter zones: nil, too, for another zone than these and UTC.
+    public init?(_ text: String, zones: TimeZones = [:]) {
         var fields = text.split(whereSeparator: \.isWhitespace)
-        if let first = fields.first, Self.utcPrefixes.contains(first) { fields.removeFirst() }
+        let zoneName = Self.zoneName(in: text)
+        if let zoneName, zones[zoneName] == nil { return nil }
+        if let first = fields.first, zoneName != nil || Self.utcPrefixes.contains(first) { fields.removeFirst() }
         if fields.count == 2, fields[0] == "@every" {
             guard let milliseconds = Self.duration(fields[1]) else { return nil }
             kind = .every(milliseconds: max(1, milliseconds / 1_000) * 1_000)
@@ -38,6 +43,16 @@ public struct CronSchedule: Equatable, Sendable {
         isAnyDay = Self.isUnrestricted(fields[2])
         isAnyWeekday = Self.isUnrestricted(fields[4])
         guard next(after: 0) != nil else { return nil }
+        zone = zoneName.flatMap { zones[$0] }
+    }
+
+    /// Nil for UTC.
+    package static func zoneName(in text: String) -> String? {
+        guard !text.isEmpty else { return nil }
+        let first = text.drop(while: \.isWhitespace).prefix { !$0.isWhitespace }
+        guard let prefix = ["CRON_TZ=", "TZ="].first(where: { first.hasPrefix($0) }) else { return nil }
+        let name = String(first.dropFirst(prefix.count))
+        return TimeZoneRules.isUTC(name) ? nil : name
     }
 
     /// For Temporal's server `*/2` is a restriction, and `1,*` is none. Unix cron looks only at the first character.
@@ -98,6 +113,14 @@ public struct CronSchedule: Equatable, Sendable {
     /// The first time after `milliseconds`. Nil: there is none in eight years.
     /// - Parameter start: of the last run, from which intervals count.
     public func next(after milliseconds: Int64, from start: Int64? = nil) -> Int64? {
+        guard let zone, case .fields = kind else { return nextInUTC(after: milliseconds, from: start) }
+        let seconds = zone.firstTime(from: milliseconds / 1_000 + 1) { local in
+            nextInUTC(after: local * 1_000 - 1, from: nil).map { $0 / 1_000 }
+        }
+        return seconds.map { $0 * 1_000 }
+    }
+
+    private func nextInUTC(after milliseconds: Int64, from start: Int64?) -> Int64? {
         let fields: (minutes: Set<Int>, hours: Set<Int>, days: Set<Int>, months: Set<Int>, weekdays: Set<Int>)
         switch kind {
         case .every(let interval):
@@ -110,11 +133,10 @@ public struct CronSchedule: Equatable, Sendable {
         let minute = milliseconds / 60_000 + 1
         let firstDay = minute / 1_440
         for day in firstDay..<(firstDay + 8 * 366) {
-            let (month, date) = Self.date(day)
-            guard fields.months.contains(month) else { continue }
-            // 1970 began on a Thursday.
-            let isDay = fields.days.contains(date)
-            let isWeekday = fields.weekdays.contains(Int((day + 4) % 7))
+            let date = CivilDate(dayNumber: day)
+            guard fields.months.contains(date.month) else { continue }
+            let isDay = fields.days.contains(date.day)
+            let isWeekday = fields.weekdays.contains(date.weekday)
             guard isAnyDay || isAnyWeekday ? isDay && isWeekday : isDay || isWeekday else { continue }
             let from = day == firstDay ? Int(minute % 1_440) : 0
             for minuteOfDay in from..<1_440
@@ -123,16 +145,5 @@ public struct CronSchedule: Equatable, Sendable {
             }
         }
         return nil
-    }
-
-    /// The month and the day of the month of a day since 1970, by the Gregorian calendar.
-    private static func date(_ day: Int64) -> (month: Int, day: Int) {
-        // Years begin in March here, so that the day that leap years have is the last one.
-        let days = day + 719_468
-        let dayOfEra = days % 146_097
-        let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let month = (5 * dayOfYear + 2) / 153
-        return (Int(month < 10 ? month + 3 : month - 9), Int(dayOfYear - (153 * month + 2) / 5 + 1))
     }
 }

@@ -15,7 +15,7 @@ enum RetryDecision: Equatable {
 
 extension Temporal.RetryPolicy {
     /// With the server's defaults where nothing is said: from 1 s on, doubled each time up to 100 times the first wait, without end.
-    var filled: Temporal.RetryPolicy {
+    package var filled: Temporal.RetryPolicy {
         var policy = self
         if policy.initialInterval.milliseconds == 0 { policy.initialInterval = Temporal.Duration(milliseconds: 1_000) }
         // Whatever is no number of at least 1 is none.

@@ -13,7 +13,7 @@ extension Temporal.SearchAttributes {
     static let byteCountMax = 40 << 10
 
     /// SDKs read a value by the type that stands beside it. Clients without types leave it to the server.
-    mutating func addTypes(_ types: SearchAttributeTypes) {
+    package mutating func addTypes(_ types: SearchAttributeTypes) {
         for (name, value) in indexedFields where value.metadata["type"] == nil {
             guard let type = types[name]?.name else { continue }
             indexedFields[name]?.metadata["type"] = Array(type.utf8)

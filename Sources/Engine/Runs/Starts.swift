@@ -13,6 +13,7 @@ extension ExecutionMachine {
         {
             throw .invalid(reason)
         }
+        if let reason = Validation.zone(of: request.cronSchedule, among: zones) { throw .invalid(reason) }
         let last = lookUp(workflowID: request.workflowID)
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
@@ -121,7 +122,7 @@ extension ExecutionMachine {
         var start = asked
         start.request.searchAttributes?.addTypes(scope.record.searchAttributes)
         var delay = start.request.workflowStartDelay.milliseconds
-        if let schedule = CronSchedule(start.request.cronSchedule) {
+        if let schedule = CronSchedule(start.request.cronSchedule, zones: zones) {
             delay = (schedule.next(after: change.now) ?? change.now) - change.now
         }
         let timeout = start.request.workflowExecutionTimeout.milliseconds
@@ -129,17 +130,21 @@ extension ExecutionMachine {
             start.request.requestEagerExecution && delay == 0
             && (!rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
             && scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
-        let state = ExecutionState(
+        var state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,
             chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + delay + timeout, attempt: 1,
             parent: start.parent, root: start.parent?.root, executionMilliseconds: change.now + delay,
             function: start.function)
+        state.lastCompletionResult = start.outcome?.result ?? []
         let run = insert(state, change)
         return try update(run, &change) { run, change throws(ExecutionRejection) in
             var attributes = run.startAttributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
             attributes.eagerExecutionAccepted = isEager
+            if let outcome = start.outcome {
+                (attributes.lastCompletionResult, attributes.continuedFailure) = (outcome.result, outcome.failure)
+            }
             run.append(
                 .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata,
                 links: start.request.links)

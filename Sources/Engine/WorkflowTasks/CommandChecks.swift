@@ -60,7 +60,7 @@ extension Execution {
                     cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
             }
             // Swift workflows have limits of their own.
-            if !isFunction, let problem = Validation.command(command) ?? boundProblem(in: command, change) {
+            if !isFunction, let problem = Validation.command(command, change) ?? boundProblem(in: command, change) {
                 return problem
             }
             switch command.attributes {

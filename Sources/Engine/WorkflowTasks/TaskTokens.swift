@@ -50,10 +50,10 @@ extension TaskToken {
 }
 
 /// FNV-1a with 64 bits. The same on every node and in every release.
-struct StableHash {
+package struct StableHash {
     private(set) var value: UInt64
 
-    init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
+    package init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
 
     /// What a workflow is found by once there are several groups. Tokens outlive upgrades, so they have it already.
     static func workflow(_ workflowID: String, in namespace: String) -> UInt64 {
@@ -64,15 +64,15 @@ struct StableHash {
         return hash.mixed
     }
 
-    mutating func add(_ number: UInt64) { value = (value ^ number) &* 0x0000_0100_0000_01B3 }
+    package mutating func add(_ number: UInt64) { value = (value ^ number) &* 0x0000_0100_0000_01B3 }
 
-    mutating func add(_ text: String) {
+    package mutating func add(_ text: String) {
         var text = text
         text.withUTF8 { for byte in $0 { add(UInt64(byte)) } }
     }
 
     /// Every bit depends on all that was added.
-    var mixed: UInt64 {
+    package var mixed: UInt64 {
         var random = SeededRandom(seed: value)
         return random.next()
     }

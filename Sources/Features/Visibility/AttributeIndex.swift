@@ -71,7 +71,7 @@ enum AttributeIndex: RunIndex {
         try database.execute("DELETE FROM run_attributes WHERE run = ?", .number(run.rawValue))
     }
 
-    private static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
+    static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
         (SearchAttributeValue(payload.data)?.scalars ?? []).flatMap { scalar -> [(Form, StateValue)] in
             switch scalar {
             case .bool(let value): return [(.bool, .integer(value ? 1 : 0))]

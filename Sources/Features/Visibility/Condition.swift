@@ -205,7 +205,7 @@ extension FilterSyntax.Literal {
     }
 
     /// `1h30m` and `1.5s` as in Go, `2d`, `01:30:00`, or digits alone.
-    private static func nanoseconds(_ text: String) -> Int64? {
+    static func nanoseconds(_ text: String) -> Int64? {
         if let count = Int64(text) { return count }
         let clock = text.split(separator: ":", omittingEmptySubsequences: false)
         var rest = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]

@@ -2956,7 +2956,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[37] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[43] =
 {
   {
     "start",
@@ -3331,6 +3331,78 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "create_schedule",
+    32,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, create_schedule),
+    &raftoral__engine__create_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_schedule",
+    33,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, update_schedule),
+    &raftoral__engine__update_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "patch_schedule",
+    34,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, patch_schedule),
+    &raftoral__engine__patch_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_schedule",
+    35,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_schedule),
+    &raftoral__engine__delete_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "advance_schedule",
+    36,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, advance_schedule),
+    &raftoral__engine__advance_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time_zone",
+    37,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, time_zone),
+    &raftoral__engine__set_time_zone__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "configure_queue",
     40,
     PROTOBUF_C_LABEL_NONE,
@@ -3405,22 +3477,26 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
-  32,   /* field[32] = admit */
+  38,   /* field[38] = admit */
   21,   /* field[21] = adopt_functions */
   12,   /* field[12] = advance */
+  35,   /* field[35] = advance_schedule */
   25,   /* field[25] = announce_query */
-  35,   /* field[35] = batch_step */
+  41,   /* field[41] = batch_step */
   2,   /* field[2] = cancel */
   6,   /* field[6] = complete_workflow_task */
-  31,   /* field[31] = configure_queue */
+  37,   /* field[37] = configure_queue */
+  31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
   28,   /* field[28] = delete_namespace */
+  34,   /* field[34] = delete_schedule */
   10,   /* field[10] = end_activity */
-  36,   /* field[36] = end_batch */
-  33,   /* field[33] = end_count */
+  42,   /* field[42] = end_batch */
+  39,   /* field[39] = end_count */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
+  33,   /* field[33] = patch_schedule */
   16,   /* field[16] = pause_activity */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
@@ -3435,18 +3511,20 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   1,   /* field[1] = signal */
   0,   /* field[0] = start */
   8,   /* field[8] = start_activity */
-  34,   /* field[34] = start_batch */
+  40,   /* field[40] = start_batch */
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
+  36,   /* field[36] = time_zone */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
+  32,   /* field[32] = update_schedule */
 };
 static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 40, 31 },
-  { 0, 37 }
+  { 40, 37 },
+  { 0, 43 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3456,7 +3534,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  37,
+  43,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   2,  raftoral__engine__execution_command__number_ranges,
@@ -3643,7 +3721,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_descriptors[8] =
 {
   {
     "run_id",
@@ -3729,20 +3807,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "outcome",
+    100,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartExecution, outcome),
+    &raftoral__engine__schedule_outcome__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_execution__field_indices_by_name[] = {
   5,   /* field[5] = former */
   6,   /* field[6] = function */
+  7,   /* field[7] = outcome */
   4,   /* field[4] = parent */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
   2,   /* field[2] = signal */
   3,   /* field[3] = update */
 };
-static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_execution__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 100, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
 {
@@ -3752,10 +3844,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_execution__descriptor =
   "Raftoral__Engine__StartExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartExecution),
-  7,
+  8,
   raftoral__engine__start_execution__field_descriptors,
   raftoral__engine__start_execution__field_indices_by_name,
-  1,  raftoral__engine__start_execution__number_ranges,
+  2,  raftoral__engine__start_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1463,3 +1463,41 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__replication_state__descr
   temporal__api__enums__v1__replication_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__schedule_overlap_policy__enum_values_by_number[7] =
+{
+  { "SCHEDULE_OVERLAP_POLICY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED", 0 },
+  { "SCHEDULE_OVERLAP_POLICY_SKIP", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_SKIP", 1 },
+  { "SCHEDULE_OVERLAP_POLICY_BUFFER_ONE", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_BUFFER_ONE", 2 },
+  { "SCHEDULE_OVERLAP_POLICY_BUFFER_ALL", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_BUFFER_ALL", 3 },
+  { "SCHEDULE_OVERLAP_POLICY_CANCEL_OTHER", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_CANCEL_OTHER", 4 },
+  { "SCHEDULE_OVERLAP_POLICY_TERMINATE_OTHER", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_TERMINATE_OTHER", 5 },
+  { "SCHEDULE_OVERLAP_POLICY_ALLOW_ALL", "TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_ALLOW_ALL", 6 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__schedule_overlap_policy__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__schedule_overlap_policy__enum_values_by_name[7] =
+{
+  { "SCHEDULE_OVERLAP_POLICY_ALLOW_ALL", 6 },
+  { "SCHEDULE_OVERLAP_POLICY_BUFFER_ALL", 3 },
+  { "SCHEDULE_OVERLAP_POLICY_BUFFER_ONE", 2 },
+  { "SCHEDULE_OVERLAP_POLICY_CANCEL_OTHER", 4 },
+  { "SCHEDULE_OVERLAP_POLICY_SKIP", 1 },
+  { "SCHEDULE_OVERLAP_POLICY_TERMINATE_OTHER", 5 },
+  { "SCHEDULE_OVERLAP_POLICY_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__schedule_overlap_policy__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ScheduleOverlapPolicy",
+  "ScheduleOverlapPolicy",
+  "Temporal__Api__Enums__V1__ScheduleOverlapPolicy",
+  "temporal.api.enums.v1",
+  7,
+  temporal__api__enums__v1__schedule_overlap_policy__enum_values_by_number,
+  7,
+  temporal__api__enums__v1__schedule_overlap_policy__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__schedule_overlap_policy__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

@@ -94,6 +94,18 @@ static const raftoral_message_type query_WorkflowQuery;
 static const raftoral_message_type query_WorkflowQueryResult;
 static const raftoral_message_type replication_ClusterReplicationConfig;
 static const raftoral_message_type replication_NamespaceReplicationConfig;
+static const raftoral_message_type schedule_BackfillRequest;
+static const raftoral_message_type schedule_CalendarSpec;
+static const raftoral_message_type schedule_IntervalSpec;
+static const raftoral_message_type schedule_Range;
+static const raftoral_message_type schedule_Schedule;
+static const raftoral_message_type schedule_ScheduleAction;
+static const raftoral_message_type schedule_SchedulePatch;
+static const raftoral_message_type schedule_SchedulePolicies;
+static const raftoral_message_type schedule_ScheduleSpec;
+static const raftoral_message_type schedule_ScheduleState;
+static const raftoral_message_type schedule_StructuredCalendarSpec;
+static const raftoral_message_type schedule_TriggerImmediatelyRequest;
 static const raftoral_message_type sdk_EventGroupMarker;
 static const raftoral_message_type sdk_EventGroupMarker_InboundEvent;
 static const raftoral_message_type sdk_EventGroupMarker_InboundUpdate;
@@ -132,13 +144,18 @@ static const raftoral_message_type worker_WorkerHeartbeat;
 static const raftoral_message_type worker_WorkerHostInfo;
 static const raftoral_message_type worker_WorkerPollerInfo;
 static const raftoral_message_type worker_WorkerSlotsInfo;
+static const raftoral_message_type workflow_NewWorkflowExecutionInfo;
 static const raftoral_message_type workflow_OnConflictOptions;
+static const raftoral_message_type workflowservice_CountSchedulesRequest;
 static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_CreateScheduleRequest;
+static const raftoral_message_type workflowservice_DeleteScheduleRequest;
 static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeBatchOperationRequest;
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
+static const raftoral_message_type workflowservice_DescribeScheduleRequest;
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest;
 static const raftoral_message_type workflowservice_DescribeWorkerRequest;
 static const raftoral_message_type workflowservice_DescribeWorkflowExecutionRequest;
@@ -153,9 +170,12 @@ static const raftoral_message_type workflowservice_ListBatchOperationsRequest;
 static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListNamespacesRequest;
 static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_ListScheduleMatchingTimesRequest;
+static const raftoral_message_type workflowservice_ListSchedulesRequest;
 static const raftoral_message_type workflowservice_ListTaskQueuePartitionsRequest;
 static const raftoral_message_type workflowservice_ListWorkersRequest;
 static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_PatchScheduleRequest;
 static const raftoral_message_type workflowservice_PauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_PauseActivityRequest;
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest;
@@ -198,6 +218,7 @@ static const raftoral_message_type workflowservice_UnpauseActivityRequest;
 static const raftoral_message_type workflowservice_UpdateActivityExecutionOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateActivityOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateNamespaceRequest;
+static const raftoral_message_type workflowservice_UpdateScheduleRequest;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate;
@@ -899,6 +920,109 @@ static const raftoral_field_rule replication_NamespaceReplicationConfig_fields[4
 };
 static const raftoral_message_type replication_NamespaceReplicationConfig = {"temporal.api.replication.v1.NamespaceReplicationConfig", replication_NamespaceReplicationConfig_fields, 4};
 
+static const raftoral_field_rule schedule_BackfillRequest_fields[4] = {
+    [1] = {.name = "start_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [2] = {.name = "end_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [3] = {.name = "overlap_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_BackfillRequest = {"temporal.api.schedule.v1.BackfillRequest", schedule_BackfillRequest_fields, 4};
+
+static const raftoral_field_rule schedule_CalendarSpec_fields[9] = {
+    [1] = {.name = "second", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "minute", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "hour", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "day_of_month", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "month", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "year", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "day_of_week", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [8] = {.name = "comment", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type schedule_CalendarSpec = {"temporal.api.schedule.v1.CalendarSpec", schedule_CalendarSpec_fields, 9};
+
+static const raftoral_field_rule schedule_IntervalSpec_fields[3] = {
+    [1] = {.name = "interval", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [2] = {.name = "phase", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_IntervalSpec = {"temporal.api.schedule.v1.IntervalSpec", schedule_IntervalSpec_fields, 3};
+
+static const raftoral_field_rule schedule_Range_fields[4] = {
+    [1] = {.name = "start", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "end", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "step", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_Range = {"temporal.api.schedule.v1.Range", schedule_Range_fields, 4};
+
+static const raftoral_field_rule schedule_Schedule_fields[5] = {
+    [1] = {.name = "spec", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_ScheduleSpec},
+    [2] = {.name = "action", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_ScheduleAction},
+    [3] = {.name = "policies", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_SchedulePolicies},
+    [4] = {.name = "state", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_ScheduleState},
+};
+static const raftoral_message_type schedule_Schedule = {"temporal.api.schedule.v1.Schedule", schedule_Schedule_fields, 5};
+
+static const raftoral_field_rule schedule_ScheduleAction_fields[2] = {
+    [1] = {.name = "start_workflow", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_NewWorkflowExecutionInfo},
+};
+static const raftoral_message_type schedule_ScheduleAction = {"temporal.api.schedule.v1.ScheduleAction", schedule_ScheduleAction_fields, 2};
+
+static const raftoral_field_rule schedule_SchedulePatch_fields[6] = {
+    [1] = {.name = "trigger_immediately", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_TriggerImmediatelyRequest},
+    [2] = {.name = "backfill_request", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_BackfillRequest, .is_repeated = true, .count_max = 100},
+    [3] = {.name = "pause", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "unpause", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "time_skipping_config", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time skipping"},
+};
+static const raftoral_message_type schedule_SchedulePatch = {"temporal.api.schedule.v1.SchedulePatch", schedule_SchedulePatch_fields, 6};
+
+static const raftoral_field_rule schedule_SchedulePolicies_fields[5] = {
+    [1] = {.name = "overlap_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "catchup_window", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [3] = {.name = "pause_on_failure", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "keep_original_workflow_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_SchedulePolicies = {"temporal.api.schedule.v1.SchedulePolicies", schedule_SchedulePolicies_fields, 5};
+
+static const raftoral_field_rule schedule_ScheduleSpec_fields[12] = {
+    [1] = {.name = "calendar", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_CalendarSpec, .is_repeated = true},
+    [2] = {.name = "interval", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_IntervalSpec, .is_repeated = true},
+    [3] = {.name = "exclude_calendar", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_CalendarSpec, .is_repeated = true},
+    [4] = {.name = "start_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [5] = {.name = "end_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [6] = {.name = "jitter", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [7] = {.name = "structured_calendar", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_StructuredCalendarSpec, .is_repeated = true},
+    [8] = {.name = "cron_string", .form = RAFTORAL_FORM_TEXT, .limit = 1000, .is_repeated = true},
+    [9] = {.name = "exclude_structured_calendar", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_StructuredCalendarSpec, .is_repeated = true},
+    [10] = {.name = "timezone_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [11] = {.name = "timezone_data", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time zones that a client supplies"},
+};
+static const raftoral_message_type schedule_ScheduleSpec = {"temporal.api.schedule.v1.ScheduleSpec", schedule_ScheduleSpec_fields, 12};
+
+static const raftoral_field_rule schedule_ScheduleState_fields[5] = {
+    [1] = {.name = "notes", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "paused", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "limited_actions", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "remaining_actions", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_ScheduleState = {"temporal.api.schedule.v1.ScheduleState", schedule_ScheduleState_fields, 5};
+
+static const raftoral_field_rule schedule_StructuredCalendarSpec_fields[9] = {
+    [1] = {.name = "second", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [2] = {.name = "minute", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [3] = {.name = "hour", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [4] = {.name = "day_of_month", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [5] = {.name = "month", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [6] = {.name = "year", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [7] = {.name = "day_of_week", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Range, .is_repeated = true},
+    [8] = {.name = "comment", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type schedule_StructuredCalendarSpec = {"temporal.api.schedule.v1.StructuredCalendarSpec", schedule_StructuredCalendarSpec_fields, 9};
+
+static const raftoral_field_rule schedule_TriggerImmediatelyRequest_fields[3] = {
+    [1] = {.name = "overlap_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "scheduled_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+};
+static const raftoral_message_type schedule_TriggerImmediatelyRequest = {"temporal.api.schedule.v1.TriggerImmediatelyRequest", schedule_TriggerImmediatelyRequest_fields, 3};
+
 static const raftoral_field_rule sdk_EventGroupMarker_fields[4] = {
     [1] = {.name = "label", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &sdk_EventGroupMarker_Label},
     [2] = {.name = "inbound_event", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &sdk_EventGroupMarker_InboundEvent},
@@ -1168,12 +1292,38 @@ static const raftoral_field_rule worker_WorkerSlotsInfo_fields[8] = {
 };
 static const raftoral_message_type worker_WorkerSlotsInfo = {"temporal.api.worker.v1.WorkerSlotsInfo", worker_WorkerSlotsInfo_fields, 8};
 
+static const raftoral_field_rule workflow_NewWorkflowExecutionInfo_fields[17] = {
+    [1] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_type", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowType},
+    [3] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
+    [4] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
+    [5] = {.name = "workflow_execution_timeout", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [6] = {.name = "workflow_run_timeout", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [7] = {.name = "workflow_task_timeout", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
+    [8] = {.name = "workflow_id_reuse_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [9] = {.name = "retry_policy", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_RetryPolicy},
+    [10] = {.name = "cron_schedule", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [11] = {.name = "memo", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Memo},
+    [12] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
+    [13] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
+    [14] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
+    [15] = {.name = "versioning_override", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "worker versioning"},
+    [16] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
+};
+static const raftoral_message_type workflow_NewWorkflowExecutionInfo = {"temporal.api.workflow.v1.NewWorkflowExecutionInfo", workflow_NewWorkflowExecutionInfo_fields, 17};
+
 static const raftoral_field_rule workflow_OnConflictOptions_fields[4] = {
     [1] = {.name = "attach_request_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [2] = {.name = "attach_completion_callbacks", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [3] = {.name = "attach_links", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflow_OnConflictOptions = {"temporal.api.workflow.v1.OnConflictOptions", workflow_OnConflictOptions_fields, 4};
+
+static const raftoral_field_rule workflowservice_CountSchedulesRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_CountSchedulesRequest = {"temporal.api.workflowservice.v1.CountSchedulesRequest", workflowservice_CountSchedulesRequest_fields, 3};
 
 static const raftoral_field_rule workflowservice_CountWorkersRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1187,6 +1337,25 @@ static const raftoral_field_rule workflowservice_CountWorkflowExecutionsRequest_
     [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.CountWorkflowExecutionsRequest", workflowservice_CountWorkflowExecutionsRequest_fields, 3};
+
+static const raftoral_field_rule workflowservice_CreateScheduleRequest_fields[9] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "schedule", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Schedule},
+    [4] = {.name = "initial_patch", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_SchedulePatch},
+    [5] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "memo", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Memo},
+    [8] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
+};
+static const raftoral_message_type workflowservice_CreateScheduleRequest = {"temporal.api.workflowservice.v1.CreateScheduleRequest", workflowservice_CreateScheduleRequest_fields, 9};
+
+static const raftoral_field_rule workflowservice_DeleteScheduleRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DeleteScheduleRequest = {"temporal.api.workflowservice.v1.DeleteScheduleRequest", workflowservice_DeleteScheduleRequest_fields, 4};
 
 static const raftoral_field_rule workflowservice_DeleteWorkflowExecutionRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1212,6 +1381,12 @@ static const raftoral_field_rule workflowservice_DescribeNamespaceRequest_fields
     [3] = {.name = "weak_consistency", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest = {"temporal.api.workflowservice.v1.DescribeNamespaceRequest", workflowservice_DescribeNamespaceRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_DescribeScheduleRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DescribeScheduleRequest = {"temporal.api.workflowservice.v1.DescribeScheduleRequest", workflowservice_DescribeScheduleRequest_fields, 3};
 
 static const raftoral_field_rule workflowservice_DescribeTaskQueueRequest_fields[12] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1322,6 +1497,22 @@ static const raftoral_field_rule workflowservice_ListOpenWorkflowExecutionsReque
 };
 static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest", workflowservice_ListOpenWorkflowExecutionsRequest_fields, 7};
 
+static const raftoral_field_rule workflowservice_ListScheduleMatchingTimesRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "start_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+    [4] = {.name = "end_time", .form = RAFTORAL_FORM_TIMESTAMP, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListScheduleMatchingTimesRequest = {"temporal.api.workflowservice.v1.ListScheduleMatchingTimesRequest", workflowservice_ListScheduleMatchingTimesRequest_fields, 5};
+
+static const raftoral_field_rule workflowservice_ListSchedulesRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "maximum_page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListSchedulesRequest = {"temporal.api.workflowservice.v1.ListSchedulesRequest", workflowservice_ListSchedulesRequest_fields, 5};
+
 static const raftoral_field_rule workflowservice_ListTaskQueuePartitionsRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
@@ -1344,6 +1535,15 @@ static const raftoral_field_rule workflowservice_ListWorkflowExecutionsRequest_f
     [4] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ListWorkflowExecutionsRequest", workflowservice_ListWorkflowExecutionsRequest_fields, 5};
+
+static const raftoral_field_rule workflowservice_PatchScheduleRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "patch", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_SchedulePatch},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_PatchScheduleRequest = {"temporal.api.workflowservice.v1.PatchScheduleRequest", workflowservice_PatchScheduleRequest_fields, 6};
 
 static const raftoral_field_rule workflowservice_PauseActivityExecutionRequest_fields[9] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1776,8 +1976,8 @@ static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_f
     [15] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
     [16] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
     [17] = {.name = "request_eager_execution", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
-    [18] = {.name = "continued_failure", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "schedules"},
-    [19] = {.name = "last_completion_result", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "schedules"},
+    [18] = {.name = "continued_failure", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "results of earlier runs that a client supplies"},
+    [19] = {.name = "last_completion_result", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "results of earlier runs that a client supplies"},
     [20] = {.name = "workflow_start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
     [21] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "completion callbacks"},
     [22] = {.name = "workflow_id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -1883,6 +2083,18 @@ static const raftoral_field_rule workflowservice_UpdateNamespaceRequest_fields[8
 };
 static const raftoral_message_type workflowservice_UpdateNamespaceRequest = {"temporal.api.workflowservice.v1.UpdateNamespaceRequest", workflowservice_UpdateNamespaceRequest_fields, 8};
 
+static const raftoral_field_rule workflowservice_UpdateScheduleRequest_fields[9] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "schedule", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &schedule_Schedule},
+    [4] = {.name = "conflict_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [5] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
+    [8] = {.name = "memo", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Memo},
+};
+static const raftoral_message_type workflowservice_UpdateScheduleRequest = {"temporal.api.workflowservice.v1.UpdateScheduleRequest", workflowservice_UpdateScheduleRequest_fields, 9};
+
 static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_fields[10] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1949,16 +2161,16 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CountSchedules", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CountSchedules", &workflowservice_CountSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkers", &workflowservice_CountWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions", &workflowservice_CountWorkflowExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule", &workflowservice_CreateScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", &workflowservice_DeleteScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", &workflowservice_DeleteWorkflowExecutionRequest, NULL},
@@ -1969,7 +2181,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule", &workflowservice_DescribeScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue", &workflowservice_DescribeTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorker", &workflowservice_DescribeWorkerRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeployment", NULL, "worker versioning"},
@@ -1996,14 +2208,14 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", NULL, "schedules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", &workflowservice_ListScheduleMatchingTimesRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", &workflowservice_ListSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions", &workflowservice_ListTaskQueuePartitionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkerDeployments", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkers", &workflowservice_ListWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions", &workflowservice_ListWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowRules", NULL, "workflow rules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PatchSchedule", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PatchSchedule", &workflowservice_PatchScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivity", &workflowservice_PauseActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivityExecution", &workflowservice_PauseActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", NULL, "pausing of workflows"},
@@ -2060,7 +2272,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityExecutionOptions", &workflowservice_UpdateActivityExecutionOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions", &workflowservice_UpdateActivityOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", &workflowservice_UpdateNamespaceRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule", NULL, "schedules"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule", &workflowservice_UpdateScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig", &workflowservice_UpdateTaskQueueConfigRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerBuildIdCompatibility", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerConfig", NULL, "remote configuration of workers"},

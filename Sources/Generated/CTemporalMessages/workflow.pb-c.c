@@ -475,6 +475,51 @@ void   temporal__api__workflow__v1__reset_point_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__reset_point_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflow__v1__new_workflow_execution_info__init
+                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo init_value = TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__new_workflow_execution_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__new_workflow_execution_info__pack
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__new_workflow_execution_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *
+       temporal__api__workflow__v1__new_workflow_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__new_workflow_execution_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[19] =
 {
   {
@@ -1807,5 +1852,226 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__
   temporal__api__workflow__v1__reset_point_info__field_indices_by_name,
   2,  temporal__api__workflow__v1__reset_point_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__reset_point_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__new_workflow_execution_info__field_descriptors[15] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_type),
+    &temporal__api__common__v1__workflow_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, task_queue),
+    &temporal__api__taskqueue__v1__task_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_execution_timeout",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_execution_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_run_timeout",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_run_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_timeout",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_task_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id_reuse_policy",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, workflow_id_reuse_policy),
+    &temporal__api__enums__v1__workflow_id_reuse_policy__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_policy",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, retry_policy),
+    &temporal__api__common__v1__retry_policy__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cron_schedule",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, cron_schedule),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "memo",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, memo),
+    &temporal__api__common__v1__memo__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, search_attributes),
+    &temporal__api__common__v1__search_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, _header_case),
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, header),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "user_metadata",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, user_metadata),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__new_workflow_execution_info__field_indices_by_name[] = {
+  9,   /* field[9] = cron_schedule */
+  12,   /* field[12] = header */
+  3,   /* field[3] = input */
+  10,   /* field[10] = memo */
+  14,   /* field[14] = priority */
+  8,   /* field[8] = retry_policy */
+  11,   /* field[11] = search_attributes */
+  2,   /* field[2] = task_queue */
+  13,   /* field[13] = user_metadata */
+  4,   /* field[4] = workflow_execution_timeout */
+  0,   /* field[0] = workflow_id */
+  7,   /* field[7] = workflow_id_reuse_policy */
+  5,   /* field[5] = workflow_run_timeout */
+  6,   /* field[6] = workflow_task_timeout */
+  1,   /* field[1] = workflow_type */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__new_workflow_execution_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 16, 14 },
+  { 0, 15 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__new_workflow_execution_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.NewWorkflowExecutionInfo",
+  "NewWorkflowExecutionInfo",
+  "Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo),
+  15,
+  temporal__api__workflow__v1__new_workflow_execution_info__field_descriptors,
+  temporal__api__workflow__v1__new_workflow_execution_info__field_indices_by_name,
+  2,  temporal__api__workflow__v1__new_workflow_execution_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__new_workflow_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -15853,7 +15853,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[61] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[69] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -15912,18 +15912,30 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UnpauseActivity", &temporal__api__workflowservice__v1__unpause_activity_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_response__descriptor },
   { "ResetActivity", &temporal__api__workflowservice__v1__reset_activity_request__descriptor, &temporal__api__workflowservice__v1__reset_activity_response__descriptor },
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
+  { "CreateSchedule", &temporal__api__workflowservice__v1__create_schedule_request__descriptor, &temporal__api__workflowservice__v1__create_schedule_response__descriptor },
+  { "DescribeSchedule", &temporal__api__workflowservice__v1__describe_schedule_request__descriptor, &temporal__api__workflowservice__v1__describe_schedule_response__descriptor },
+  { "UpdateSchedule", &temporal__api__workflowservice__v1__update_schedule_request__descriptor, &temporal__api__workflowservice__v1__update_schedule_response__descriptor },
+  { "PatchSchedule", &temporal__api__workflowservice__v1__patch_schedule_request__descriptor, &temporal__api__workflowservice__v1__patch_schedule_response__descriptor },
+  { "ListScheduleMatchingTimes", &temporal__api__workflowservice__v1__list_schedule_matching_times_request__descriptor, &temporal__api__workflowservice__v1__list_schedule_matching_times_response__descriptor },
+  { "DeleteSchedule", &temporal__api__workflowservice__v1__delete_schedule_request__descriptor, &temporal__api__workflowservice__v1__delete_schedule_response__descriptor },
+  { "ListSchedules", &temporal__api__workflowservice__v1__list_schedules_request__descriptor, &temporal__api__workflowservice__v1__list_schedules_response__descriptor },
+  { "CountSchedules", &temporal__api__workflowservice__v1__count_schedules_request__descriptor, &temporal__api__workflowservice__v1__count_schedules_response__descriptor },
   { "RegisterNamespace", &temporal__api__workflowservice__v1__register_namespace_request__descriptor, &temporal__api__workflowservice__v1__register_namespace_response__descriptor },
   { "UpdateNamespace", &temporal__api__workflowservice__v1__update_namespace_request__descriptor, &temporal__api__workflowservice__v1__update_namespace_response__descriptor },
   { "DeprecateNamespace", &temporal__api__workflowservice__v1__deprecate_namespace_request__descriptor, &temporal__api__workflowservice__v1__deprecate_namespace_response__descriptor },
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
+  64,        /* CountSchedules */
   52,        /* CountWorkers */
   28,        /* CountWorkflowExecutions */
-  60,        /* DeleteWorkflowExecution */
-  59,        /* DeprecateNamespace */
+  57,        /* CreateSchedule */
+  62,        /* DeleteSchedule */
+  68,        /* DeleteWorkflowExecution */
+  67,        /* DeprecateNamespace */
   45,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
+  58,        /* DescribeSchedule */
   37,        /* DescribeTaskQueue */
   34,        /* DescribeWorker */
   36,        /* DescribeWorkflowExecution */
@@ -15937,9 +15949,12 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   25,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
   24,        /* ListOpenWorkflowExecutions */
+  61,        /* ListScheduleMatchingTimes */
+  63,        /* ListSchedules */
   42,        /* ListTaskQueuePartitions */
   33,        /* ListWorkers */
   23,        /* ListWorkflowExecutions */
+  60,        /* PatchSchedule */
   53,        /* PauseActivity */
   48,        /* PauseActivityExecution */
   11,        /* PollActivityTaskQueue */
@@ -15949,7 +15964,7 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
   32,        /* RecordWorkerHeartbeat */
-  57,        /* RegisterNamespace */
+  65,        /* RegisterNamespace */
   20,        /* RequestCancelWorkflowExecution */
   55,        /* ResetActivity */
   50,        /* ResetActivityExecution */
@@ -15976,7 +15991,8 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   49,        /* UnpauseActivityExecution */
   51,        /* UpdateActivityExecutionOptions */
   56,        /* UpdateActivityOptions */
-  58,        /* UpdateNamespace */
+  66,        /* UpdateNamespace */
+  59,        /* UpdateSchedule */
   41,        /* UpdateTaskQueueConfig */
   38         /* UpdateWorkflowExecution */
 };
@@ -15987,7 +16003,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  61,
+  69,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -16447,13 +16463,77 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,
+                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
+                                                                             const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
+                                                                             Temporal__Api__Workflowservice__V1__DescribeScheduleResponse_Closure closure,
+                                                                             void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__UpdateScheduleResponse_Closure closure,
+                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
+                                                                          const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
+                                                                          Temporal__Api__Workflowservice__V1__PatchScheduleResponse_Closure closure,
+                                                                          void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse_Closure closure,
+                                                                                        void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__DeleteScheduleResponse_Closure closure,
+                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
+                                                                          const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
+                                                                          Temporal__Api__Workflowservice__V1__ListSchedulesResponse_Closure closure,
+                                                                          void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__CountSchedulesResponse_Closure closure,
+                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
                                                                               Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -16461,7 +16541,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -16469,7 +16549,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -16477,7 +16557,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -106,6 +106,18 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case park(ExecutionCommand.Park)
     /// Likewise.
+    case createSchedule(ExecutionCommand.CreateSchedule)
+    /// Likewise.
+    case updateSchedule(ExecutionCommand.UpdateSchedule)
+    /// Likewise.
+    case patchSchedule(ExecutionCommand.PatchSchedule)
+    /// Likewise.
+    case deleteSchedule(ExecutionCommand.DeleteSchedule)
+    /// Likewise.
+    case advanceSchedule(ExecutionCommand.AdvanceSchedule)
+    /// Likewise.
+    case timeZone(ExecutionCommand.TimeZone)
+    /// Likewise.
     case configureQueue(ExecutionCommand.ConfigureQueue)
     /// Likewise.
     case admit(ExecutionCommand.Admit)
@@ -165,6 +177,12 @@ extension ExecutionCommand: ProtobufMessage {
         case 29: self = .deleteNamespace(try FieldReader.present(raw.pointee.delete_namespace, "raftoral.engine.ExecutionCommand.delete_namespace"))
         case 30: self = .delete(try FieldReader.present(raw.pointee.delete_, "raftoral.engine.ExecutionCommand.delete"))
         case 31: self = .park(try FieldReader.present(raw.pointee.park, "raftoral.engine.ExecutionCommand.park"))
+        case 32: self = .createSchedule(try FieldReader.present(raw.pointee.create_schedule, "raftoral.engine.ExecutionCommand.create_schedule"))
+        case 33: self = .updateSchedule(try FieldReader.present(raw.pointee.update_schedule, "raftoral.engine.ExecutionCommand.update_schedule"))
+        case 34: self = .patchSchedule(try FieldReader.present(raw.pointee.patch_schedule, "raftoral.engine.ExecutionCommand.patch_schedule"))
+        case 35: self = .deleteSchedule(try FieldReader.present(raw.pointee.delete_schedule, "raftoral.engine.ExecutionCommand.delete_schedule"))
+        case 36: self = .advanceSchedule(try FieldReader.present(raw.pointee.advance_schedule, "raftoral.engine.ExecutionCommand.advance_schedule"))
+        case 37: self = .timeZone(try FieldReader.present(raw.pointee.time_zone, "raftoral.engine.ExecutionCommand.time_zone"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
         case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
@@ -270,6 +288,24 @@ extension ExecutionCommand: ProtobufMessage {
         case .park(let value):
             raw.pointee.command_case.rawValue = 31
             raw.pointee.park = writer.present(value)
+        case .createSchedule(let value):
+            raw.pointee.command_case.rawValue = 32
+            raw.pointee.create_schedule = writer.present(value)
+        case .updateSchedule(let value):
+            raw.pointee.command_case.rawValue = 33
+            raw.pointee.update_schedule = writer.present(value)
+        case .patchSchedule(let value):
+            raw.pointee.command_case.rawValue = 34
+            raw.pointee.patch_schedule = writer.present(value)
+        case .deleteSchedule(let value):
+            raw.pointee.command_case.rawValue = 35
+            raw.pointee.delete_schedule = writer.present(value)
+        case .advanceSchedule(let value):
+            raw.pointee.command_case.rawValue = 36
+            raw.pointee.advance_schedule = writer.present(value)
+        case .timeZone(let value):
+            raw.pointee.command_case.rawValue = 37
+            raw.pointee.time_zone = writer.present(value)
         case .configureQueue(let value):
             raw.pointee.command_case.rawValue = 40
             raw.pointee.configure_queue = writer.present(value)
@@ -409,8 +445,10 @@ extension ExecutionCommand {
         public var former: FormerRun?
         /// A function inside a node executes the run.
         public var function: FunctionState?
+        /// Of the earlier runs of its schedule.
+        public var outcome: ScheduleOutcome?
 
-        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil) {
+        public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) {
             self.runID = runID
             self.request = request
             self.signal = signal
@@ -418,6 +456,7 @@ extension ExecutionCommand {
             self.parent = parent
             self.former = former
             self.function = function
+            self.outcome = outcome
         }
     }
 }
@@ -434,7 +473,8 @@ extension ExecutionCommand.Start: ProtobufMapped {
             update: try FieldReader.message(raw.pointee.update),
             parent: try FieldReader.message(raw.pointee.parent),
             former: try FieldReader.message(raw.pointee.former),
-            function: try FieldReader.message(raw.pointee.function))
+            function: try FieldReader.message(raw.pointee.function),
+            outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -445,6 +485,7 @@ extension ExecutionCommand.Start: ProtobufMapped {
         raw.pointee.parent = writer.message(self.parent)
         raw.pointee.former = writer.message(self.former)
         raw.pointee.function = writer.message(self.function)
+        raw.pointee.outcome = writer.message(self.outcome)
     }
 }
 

@@ -1543,3 +1543,43 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum ScheduleOverlapPolicy: ProtobufEnum {
+        case unspecified
+        case skip
+        case bufferOne
+        case bufferAll
+        case cancelOther
+        case terminateOther
+        case allowAll
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .skip
+            case 2: self = .bufferOne
+            case 3: self = .bufferAll
+            case 4: self = .cancelOther
+            case 5: self = .terminateOther
+            case 6: self = .allowAll
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .skip: 1
+            case .bufferOne: 2
+            case .bufferAll: 3
+            case .cancelOther: 4
+            case .terminateOther: 5
+            case .allowAll: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

@@ -662,3 +662,93 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
         raw.pointee.build_id = writer.text(self.buildID)
     }
 }
+
+extension Temporal {
+    /// What a schedule starts.
+    public struct NewWorkflowExecutionInfo: ComparedByEncoding {
+        public var workflowID: String
+        public var workflowType: Temporal.WorkflowType?
+        public var taskQueue: Temporal.TaskQueue?
+        public var input: [UInt8]
+        public var workflowExecutionTimeout: Temporal.Duration?
+        public var workflowRunTimeout: Temporal.Duration?
+        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
+        public var retryPolicy: Temporal.RetryPolicy?
+        public var cronSchedule: String
+        public var memo: Temporal.Memo?
+        public var searchAttributes: Temporal.SearchAttributes?
+        public var header: [UInt8]?
+        public var userMetadata: [UInt8]
+        public var priority: [UInt8]
+
+        public init(workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8]? = nil, userMetadata: [UInt8] = [], priority: [UInt8] = []) {
+            self.workflowID = workflowID
+            self.workflowType = workflowType
+            self.taskQueue = taskQueue
+            self.input = input
+            self.workflowExecutionTimeout = workflowExecutionTimeout
+            self.workflowRunTimeout = workflowRunTimeout
+            self.workflowTaskTimeout = workflowTaskTimeout
+            self.workflowIDReusePolicy = workflowIDReusePolicy
+            self.retryPolicy = retryPolicy
+            self.cronSchedule = cronSchedule
+            self.memo = memo
+            self.searchAttributes = searchAttributes
+            self.header = header
+            self.userMetadata = userMetadata
+            self.priority = priority
+        }
+    }
+}
+
+extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__new_workflow_execution_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.NewWorkflowExecutionInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__new_workflow_execution_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.workflow.v1.NewWorkflowExecutionInfo.workflow_id"),
+            workflowType: try FieldReader.message(raw.pointee.workflow_type),
+            taskQueue: try FieldReader.message(raw.pointee.task_queue),
+            input: FieldReader.bytes(raw.pointee.input),
+            workflowExecutionTimeout: try FieldReader.message(raw.pointee.workflow_execution_timeout),
+            workflowRunTimeout: try FieldReader.message(raw.pointee.workflow_run_timeout),
+            workflowTaskTimeout: try FieldReader.message(raw.pointee.workflow_task_timeout),
+            workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.workflow_id_reuse_policy.rawValue)),
+            retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
+            cronSchedule: try FieldReader.text(raw.pointee.cron_schedule, "temporal.api.workflow.v1.NewWorkflowExecutionInfo.cron_schedule"),
+            memo: try FieldReader.message(raw.pointee.memo),
+            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
+            header: raw.pointee._header_case.rawValue == 13 ? FieldReader.bytes(raw.pointee.header) : nil,
+            userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
+            priority: FieldReader.bytes(raw.pointee.priority))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.workflow_type = writer.message(self.workflowType)
+        raw.pointee.task_queue = writer.message(self.taskQueue)
+        raw.pointee.input = writer.bytes(self.input)
+        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
+        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
+        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
+        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
+        raw.pointee.retry_policy = writer.message(self.retryPolicy)
+        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
+        raw.pointee.memo = writer.message(self.memo)
+        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+        if let value = self.header { raw.pointee._header_case.rawValue = 13; raw.pointee.header = writer.bytes(value) }
+        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
+        raw.pointee.priority = writer.bytes(self.priority)
+    }
+}

@@ -6091,6 +6091,14 @@ public enum TemporalWorkflowServicePath {
     public static let unpauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity"
     public static let resetActivity = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivity"
     public static let updateActivityOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions"
+    public static let createSchedule = "/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule"
+    public static let describeSchedule = "/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule"
+    public static let updateSchedule = "/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule"
+    public static let patchSchedule = "/temporal.api.workflowservice.v1.WorkflowService/PatchSchedule"
+    public static let listScheduleMatchingTimes = "/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes"
+    public static let deleteSchedule = "/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule"
+    public static let listSchedules = "/temporal.api.workflowservice.v1.WorkflowService/ListSchedules"
+    public static let countSchedules = "/temporal.api.workflowservice.v1.WorkflowService/CountSchedules"
     public static let registerNamespace = "/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace"
     public static let updateNamespace = "/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace"
     public static let deprecateNamespace = "/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace"
@@ -6432,6 +6440,54 @@ extension Temporal.ResetActivityRequest: MethodRequest {
 extension Temporal.UpdateActivityOptionsRequest: MethodRequest {
     package typealias Answer = Temporal.UpdateActivityOptionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.updateActivityOptions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CreateScheduleRequest: MethodRequest {
+    package typealias Answer = Temporal.CreateScheduleResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.createSchedule }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeScheduleRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeScheduleResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeSchedule }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UpdateScheduleRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateScheduleResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.updateSchedule }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.PatchScheduleRequest: MethodRequest {
+    package typealias Answer = Temporal.PatchScheduleResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.patchSchedule }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListScheduleMatchingTimesRequest: MethodRequest {
+    package typealias Answer = Temporal.ListScheduleMatchingTimesResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listScheduleMatchingTimes }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteScheduleRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteScheduleResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteSchedule }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListSchedulesRequest: MethodRequest {
+    package typealias Answer = Temporal.ListSchedulesResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listSchedules }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CountSchedulesRequest: MethodRequest {
+    package typealias Answer = Temporal.CountSchedulesResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.countSchedules }
     package var requestedNamespace: String { namespace }
 }
 

@@ -29,6 +29,8 @@ extension ExecutionRejection {
                     "temporal.api.errordetails.v1.NamespaceInvalidStateFailure",
                     Temporal.NamespaceInvalidStateFailure(namespace: name, state: .deprecated).encoded())
             )
+        // SDKs know this case by the details of a workflow that has started already.
+        case .scheduleExists(let id): Self.exists("schedule \"\(id)\" is already registered", .init())
         case .outdated:
             (GRPCStatus(.unavailable, "the cluster has changed while the request was on its way: try again"), nil)
         case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)

@@ -13,7 +13,7 @@ extension TemporalService {
                 serverVersion: Self.serverVersion,
                 capabilities: Temporal.GetSystemInfoResponse.Capabilities(
                     signalAndQueryHeader: true, internalErrorDifferentiation: true,
-                    activityFailureIncludeHeartbeat: true,
+                    activityFailureIncludeHeartbeat: true, supportsSchedules: true,
                     encodedFailureAttributes: true, upsertMemo: true, eagerWorkflowStart: true, sdkMetadata: true,
                     countGroupByExecutionStatus: true)))
     }

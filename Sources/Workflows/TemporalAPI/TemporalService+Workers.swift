@@ -68,6 +68,18 @@ extension TemporalService {
     func respondWorkflowTaskCompleted(
         _ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest
     ) {
+        for command in request.commands {
+            guard let zone = command.zoneName, engine.zones[zone] == nil else { continue }
+            // For a zone that stays unknown, the entry fails the task, and the history tells why.
+            return workflows.zones.load(zone, for: call) { problem in
+                problem == nil ? respondWorkflowTaskCompleted(call, request) : completeWorkflowTask(call, request)
+            }
+        }
+        completeWorkflowTask(call, request)
+    }
+
+    private func completeWorkflowTask(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest)
+    {
         guard let token = token(request.taskToken, call) else { return }
         var completion = request
         completion.taskToken = []

@@ -72,6 +72,12 @@ struct TemporalService {
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
+        if let zone = CronSchedule.zoneName(in: start.request.cronSchedule), engine.zones[zone] == nil {
+            return workflows.zones.load(zone, for: call) { problem in
+                guard call.accept(unless: problem.map { "Invalid CronSchedule: \($0)" }) else { return }
+                propose(start, for: call, completion: completion)
+            }
+        }
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
         guard engine.needsFormerRun(id, start.request.workflowIDReusePolicy) else {

@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "common.pb-c.h"
 #include "enums.pb-c.h"
 #include "history.pb-c.h"
+#include "scheduler.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
 #include "workflow.pb-c.h"
@@ -153,6 +154,12 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_NAMESPACE = 29,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE = 30,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PARK = 31,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CREATE_SCHEDULE = 32,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UPDATE_SCHEDULE = 33,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PATCH_SCHEDULE = 34,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_SCHEDULE = 35,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADVANCE_SCHEDULE = 36,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TIME_ZONE = 37,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
@@ -232,6 +239,30 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__ParkFunction *park;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__CreateSchedule *create_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__UpdateSchedule *update_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__PatchSchedule *patch_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteSchedule *delete_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__AdvanceSchedule *advance_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__SetTimeZone *time_zone;
     /*
      * likewise
      */
@@ -343,10 +374,14 @@ struct  Raftoral__Engine__StartExecution
    * a function inside a node executes the run
    */
   Raftoral__Engine__FunctionState *function;
+  /*
+   * of the earlier runs of its schedule
+   */
+  Raftoral__Engine__ScheduleOutcome *outcome;
 };
 #define RAFTORAL__ENGINE__START_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL }
+    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL }
 
 
 /*

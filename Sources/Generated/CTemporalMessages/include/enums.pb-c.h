@@ -405,6 +405,16 @@ typedef enum _Temporal__Api__Enums__V1__ReplicationState {
   TEMPORAL__API__ENUMS__V1__REPLICATION_STATE__REPLICATION_STATE_HANDOVER = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__REPLICATION_STATE)
 } Temporal__Api__Enums__V1__ReplicationState;
+typedef enum _Temporal__Api__Enums__V1__ScheduleOverlapPolicy {
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED = 0,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_SKIP = 1,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_BUFFER_ONE = 2,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_BUFFER_ALL = 3,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_CANCEL_OTHER = 4,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_TERMINATE_OTHER = 5,
+  TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_ALLOW_ALL = 6
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY)
+} Temporal__Api__Enums__V1__ScheduleOverlapPolicy;
 
 /* --- messages --- */
 
@@ -454,6 +464,7 @@ extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__rate_limit_sou
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__resource_exhausted_cause__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__resource_exhausted_scope__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__replication_state__descriptor;
+extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__schedule_overlap_policy__descriptor;
 
 PROTOBUF_C__END_DECLS
 

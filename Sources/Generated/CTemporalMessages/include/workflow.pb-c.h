@@ -32,6 +32,7 @@ typedef struct Temporal__Api__Workflow__V1__OnConflictOptions Temporal__Api__Wor
 typedef struct Temporal__Api__Workflow__V1__RequestIdInfo Temporal__Api__Workflow__V1__RequestIdInfo;
 typedef struct Temporal__Api__Workflow__V1__ResetPoints Temporal__Api__Workflow__V1__ResetPoints;
 typedef struct Temporal__Api__Workflow__V1__ResetPointInfo Temporal__Api__Workflow__V1__ResetPointInfo;
+typedef struct Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo;
 
 
 /* --- enums --- */
@@ -262,6 +263,42 @@ struct  Temporal__Api__Workflow__V1__ResetPointInfo
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string }
 
 
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER_HEADER = 13
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER__CASE)
+} Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo__HeaderCase;
+
+/*
+ * What a schedule starts.
+ */
+struct  Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  Temporal__Api__Common__V1__WorkflowType *workflow_type;
+  Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
+  ProtobufCBinaryData input;
+  Temporal__Api__Common__V1__Duration *workflow_execution_timeout;
+  Temporal__Api__Common__V1__Duration *workflow_run_timeout;
+  Temporal__Api__Common__V1__Duration *workflow_task_timeout;
+  Temporal__Api__Enums__V1__WorkflowIdReusePolicy workflow_id_reuse_policy;
+  Temporal__Api__Common__V1__RetryPolicy *retry_policy;
+  char *cron_schedule;
+  Temporal__Api__Common__V1__Memo *memo;
+  Temporal__Api__Common__V1__SearchAttributes *search_attributes;
+  ProtobufCBinaryData user_metadata;
+  ProtobufCBinaryData priority;
+  Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo__HeaderCase _header_case;
+  union {
+    ProtobufCBinaryData header;
+  };
+};
+#define TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__new_workflow_execution_info__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER__NOT_SET, {0} }
+
+
 /* Temporal__Api__Workflow__V1__WorkflowExecutionInfo methods */
 void   temporal__api__workflow__v1__workflow_execution_info__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionInfo         *message);
@@ -461,6 +498,25 @@ Temporal__Api__Workflow__V1__ResetPointInfo *
 void   temporal__api__workflow__v1__reset_point_info__free_unpacked
                      (Temporal__Api__Workflow__V1__ResetPointInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo methods */
+void   temporal__api__workflow__v1__new_workflow_execution_info__init
+                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo         *message);
+size_t temporal__api__workflow__v1__new_workflow_execution_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message);
+size_t temporal__api__workflow__v1__new_workflow_execution_info__pack
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__new_workflow_execution_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *
+       temporal__api__workflow__v1__new_workflow_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionInfo_Closure)
@@ -502,6 +558,9 @@ typedef void (*Temporal__Api__Workflow__V1__ResetPoints_Closure)
 typedef void (*Temporal__Api__Workflow__V1__ResetPointInfo_Closure)
                  (const Temporal__Api__Workflow__V1__ResetPointInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -521,6 +580,7 @@ extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__request_id_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_points__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__new_workflow_execution_info__descriptor;
 
 PROTOBUF_C__END_DECLS
 

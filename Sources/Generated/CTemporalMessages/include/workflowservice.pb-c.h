@@ -24,6 +24,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "protocol.pb-c.h"
 #include "query.pb-c.h"
 #include "replication.pb-c.h"
+#include "schedulecalls.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
 #include "worker.pb-c.h"
@@ -5149,6 +5150,38 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                   const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                   Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                   void *closure_data);
+  void (*create_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                          const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
+                          Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,
+                          void *closure_data);
+  void (*describe_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                            const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
+                            Temporal__Api__Workflowservice__V1__DescribeScheduleResponse_Closure closure,
+                            void *closure_data);
+  void (*update_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                          const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
+                          Temporal__Api__Workflowservice__V1__UpdateScheduleResponse_Closure closure,
+                          void *closure_data);
+  void (*patch_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                         const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
+                         Temporal__Api__Workflowservice__V1__PatchScheduleResponse_Closure closure,
+                         void *closure_data);
+  void (*list_schedule_matching_times)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                       const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
+                                       Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse_Closure closure,
+                                       void *closure_data);
+  void (*delete_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                          const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
+                          Temporal__Api__Workflowservice__V1__DeleteScheduleResponse_Closure closure,
+                          void *closure_data);
+  void (*list_schedules)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                         const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
+                         Temporal__Api__Workflowservice__V1__ListSchedulesResponse_Closure closure,
+                         void *closure_data);
+  void (*count_schedules)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                          const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
+                          Temporal__Api__Workflowservice__V1__CountSchedulesResponse_Closure closure,
+                          void *closure_data);
   void (*register_namespace)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                              const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
                              Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,
@@ -5230,6 +5263,14 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## unpause_activity,\
       function_prefix__ ## reset_activity,\
       function_prefix__ ## update_activity_options,\
+      function_prefix__ ## create_schedule,\
+      function_prefix__ ## describe_schedule,\
+      function_prefix__ ## update_schedule,\
+      function_prefix__ ## patch_schedule,\
+      function_prefix__ ## list_schedule_matching_times,\
+      function_prefix__ ## delete_schedule,\
+      function_prefix__ ## list_schedules,\
+      function_prefix__ ## count_schedules,\
       function_prefix__ ## register_namespace,\
       function_prefix__ ## update_namespace,\
       function_prefix__ ## deprecate_namespace,\
@@ -5462,6 +5503,38 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                                                                    Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,
+                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
+                                                                             const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
+                                                                             Temporal__Api__Workflowservice__V1__DescribeScheduleResponse_Closure closure,
+                                                                             void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__UpdateScheduleResponse_Closure closure,
+                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
+                                                                          const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
+                                                                          Temporal__Api__Workflowservice__V1__PatchScheduleResponse_Closure closure,
+                                                                          void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesResponse_Closure closure,
+                                                                                        void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__DeleteScheduleResponse_Closure closure,
+                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
+                                                                          const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
+                                                                          Temporal__Api__Workflowservice__V1__ListSchedulesResponse_Closure closure,
+                                                                          void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
+                                                                           const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
+                                                                           Temporal__Api__Workflowservice__V1__CountSchedulesResponse_Closure closure,
+                                                                           void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
                                                                               Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse_Closure closure,

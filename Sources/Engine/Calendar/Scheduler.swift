@@ -1,0 +1,45 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The replicated state of schedules. It starts and ends runs within its own entries, and hears what becomes of them.
+package protocol Scheduler: AnyObject {
+    /// - Parameter perform: applies a start, a cancellation or a termination of the workflow that the command names.
+    func apply(
+        _ command: ExecutionCommand, _ entry: ScheduleEntry, in engine: ExecutionMachine,
+        perform: (ExecutionCommand) -> ExecutionResult
+    ) throws(ExecutionRejection)
+    /// The run has ended, and no other one continues it.
+    func didEnd(_ run: Execution, at milliseconds: Int64)
+    /// A reset has made the run.
+    func didResume(_ run: Execution, at milliseconds: Int64)
+    func didDelete(_ namespace: Namespace)
+}
+
+package struct ScheduleEntry {
+    package let index: LogIndex
+    package let milliseconds: Int64
+    package let namespace: Namespace
+}
+
+extension ExecutionMachine {
+    func applyToSchedules(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
+        -> ExecutionResult
+    {
+        guard rules.readsStore else { throw .outdated }
+        guard let scheduler else { throw .invalid("no feature of this program applies the command") }
+        let entry = ScheduleEntry(index: change.index, milliseconds: change.now, namespace: scope)
+        try scheduler.apply(command, entry, in: self) { inner in
+            do throws(ExecutionRejection) { return try perform(inner, &change) } catch { return .refused(error) }
+        }
+        changedIndex = change.index
+        return .done
+    }
+
+    /// For the workflow that the entry names.
+    package func isRunning(_ chain: ScheduledRun) -> Bool {
+        lookUp(workflowID: chain.workflowID).map { $0.isRunning && $0.state.firstRunID == chain.firstRunID } ?? false
+    }
+
+    /// Why the attributes cannot be those of a run in the namespace of the entry.
+    package func problem(in attributes: Temporal.SearchAttributes?) -> String? { attributes?.problem(searchAttributes) }
+}

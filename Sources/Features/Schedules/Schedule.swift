@@ -1,0 +1,121 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// One schedule, in memory as in the state store.
+struct Schedule: Equatable, Sendable {
+    /// Of its objects, and of the tables that find it.
+    private static let overheadByteCount = 700
+
+    /// The log entry that created it.
+    let number: LogIndex
+    let namespace: Namespace.Number
+    let id: String
+    /// Encoded, which takes a fraction of the memory.
+    var storedDefinition: [UInt8]
+    var progress: ScheduleProgress
+    var outcome = ScheduleOutcome()
+
+    var definition: ScheduleDefinition {
+        (try? ScheduleDefinition(stored: storedDefinition)) ?? .init(spec: .init(), action: .init())
+    }
+
+    var byteCount: Int {
+        let runs = progress.recent.reduce(0) { $0 + 400 + ($1.startWorkflowResult?.workflowID.utf8.count ?? 0) }
+        let lists = 32 * (progress.buffer.count + progress.backfills.count) + 8 * progress.requestHashes.count
+        let texts = id.utf8.count + progress.state.notes.utf8.count
+        return Self.overheadByteCount + storedDefinition.count + outcome.byteCount + runs + lists + texts
+    }
+
+    func times(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones) -> ScheduleTimes {
+        ScheduleTimes(spec, zones: zones, name: "\(namespace)/\(id)")
+    }
+
+    /// The workflow that an entry has to name for the next operation. Without one it is the running one, which is then looked at.
+    func target(_ definition: ScheduleDefinition) -> String {
+        guard case .start(let place) = progress.operation else { return progress.running?.workflowID ?? "" }
+        return progress.policies.workflowID(
+            prefix: definition.action.workflowID, at: progress.buffer[place].nominalSeconds)
+    }
+
+    func start(
+        _ action: BufferedAction, _ definition: ScheduleDefinition, by command: ExecutionCommand.AdvanceSchedule,
+        in namespace: String
+    ) -> ExecutionCommand.Start {
+        var start = ExecutionCommand.Start(runID: command.runID, request: definition.action.request)
+        start.request.namespace = namespace
+        start.request.workflowID = command.workflowID
+        start.request.identity = identity(in: namespace)
+        start.request.requestID = command.runID
+        start.request.workflowIDReusePolicy =
+            action.isManual || progress.policies.keepOriginalWorkflowID ? .allowDuplicate : .rejectDuplicate
+        start.request.addAttributes(scheduleID: id, nominalSeconds: action.nominalSeconds)
+        if definition.functionVersion > 0 {
+            start.function = FunctionState(
+                version: command.functionVersion > 0 ? command.functionVersion : definition.functionVersion,
+                owner: command.owner, ownerIncarnation: command.ownerIncarnation, epoch: 1)
+        }
+        // No worker could fetch a larger event.
+        let fits = storedDefinition.count + outcome.byteCount + (64 << 10) <= Validation.answerByteCountMax
+        if action.overlap != .allowAll, fits { start.outcome = outcome }
+        return start
+    }
+
+    func identity(in namespace: String) -> String { "temporal-scheduler-\(namespace)-\(id)" }
+
+    /// - Parameter now: in milliseconds.
+    func futureTimes(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, at now: Int64, count: Int)
+        -> [Temporal.Timestamp]
+    {
+        var times = times(spec, zones)
+        let left = progress.state.limitedActions ? Int(clamping: progress.state.remainingActions) : count
+        return times.list(after: progress.isActive ? progress.cursorSeconds : now / 1_000, count: min(count, left))
+            .times
+    }
+}
+
+extension ScheduleOutcome {
+    var byteCount: Int { result.count + failure.count }
+}
+
+extension Temporal.NewWorkflowExecutionInfo {
+    var request: Temporal.StartWorkflowExecutionRequest {
+        .init(
+            workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue, input: input,
+            workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
+            workflowTaskTimeout: workflowTaskTimeout, retryPolicy: retryPolicy, memo: memo,
+            searchAttributes: searchAttributes, header: header ?? [], userMetadata: userMetadata, priority: priority)
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    private static let scheduleAttribute = "TemporalScheduledById"
+
+    mutating func addAttributes(scheduleID: String, nominalSeconds: Int64) {
+        var attributes = searchAttributes ?? .init()
+        attributes.indexedFields[Self.scheduleAttribute] = .init(text: scheduleID, type: "Keyword")
+        attributes.indexedFields["TemporalScheduledStartTime"] = .init(
+            text: CivilDate.text(seconds: nominalSeconds), type: "Datetime")
+        searchAttributes = attributes
+    }
+
+    /// Of the schedule that says it has started the run.
+    var scheduleID: String? {
+        guard let payload = searchAttributes?.indexedFields[Self.scheduleAttribute],
+            case .text(let text)? = SearchAttributeValue(payload.data)?.scalars.first
+        else { return nil }
+        return SearchAttributeValue.unescaped(text)
+    }
+}
+
+extension Temporal.Payload {
+    fileprivate init(text: String, type: String) {
+        let escaped = text.utf8.flatMap { byte -> [UInt8] in
+            if byte < 0x20 { return Array("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8) }
+            return "\"\\".utf8.contains(byte) ? [UInt8(ascii: "\\"), byte] : [byte]
+        }
+        let quote = [UInt8(ascii: "\"")]
+        self.init(
+            metadata: ["encoding": Array("json/plain".utf8), "type": Array(type.utf8)], data: quote + escaped + quote)
+    }
+}

@@ -1,0 +1,254 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+// What the entries of the log do to schedules. Each changes a copy, so a refused one leaves nothing.
+extension Schedules: Scheduler {
+    /// Time zones that a cluster knows. The zone database has about 600.
+    private static let zoneCountMax = 2_000
+
+    package func apply(
+        _ command: ExecutionCommand, _ entry: ScheduleEntry, in engine: ExecutionMachine,
+        perform: (ExecutionCommand) -> ExecutionResult
+    ) throws(ExecutionRejection) {
+        switch command {
+        case .createSchedule(let creation): try apply(creation, entry, engine)
+        case .updateSchedule(let update): try apply(update, entry, engine)
+        case .patchSchedule(let patch):
+            var schedule = try find(patch.scheduleID, entry)
+            guard schedule.progress.remember(patch.requestID) else { return }
+            var times = schedule.times(schedule.definition.spec, engine.zones)
+            try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
+            schedule.progress.settle(at: entry.milliseconds)
+            save(schedule)
+        case .deleteSchedule(let deletion): remove(try find(deletion.scheduleID, entry))
+        case .advanceSchedule(let advance): try apply(advance, entry, engine, perform)
+        case .timeZone(let zone): try learn(zone.rules, at: entry.milliseconds, engine)
+        default: throw .invalid("it is no command for schedules")
+        }
+    }
+
+    private func find(_ id: String, _ entry: ScheduleEntry) throws(ExecutionRejection) -> Schedule {
+        guard let schedule = self[id, in: entry.namespace.number] else { throw .notFound(Self.absence(of: id)) }
+        return schedule
+    }
+
+    static func absence(of id: String) -> String { "schedule not found for ID: \(id)" }
+
+    // MARK: - Creating and updating
+
+    private func apply(_ creation: ExecutionCommand.CreateSchedule, _ entry: ScheduleEntry, _ engine: ExecutionMachine)
+        throws(ExecutionRejection)
+    {
+        let (id, now) = (creation.scheduleID, entry.milliseconds)
+        if var present = self[id, in: entry.namespace.number] {
+            guard present.progress.remember(creation.requestID) else { return }
+            throw .scheduleExists(id)
+        }
+        if entry.namespace.record.isDeprecated { throw .namespaceDeprecated(entry.namespace.name) }
+        let definition = try checked(creation.definition, of: id, engine)
+        var schedule = Schedule(
+            number: entry.index, namespace: entry.namespace.number, id: id, storedDefinition: definition.encoded(),
+            progress: .init(
+                policies: creation.policies, state: creation.state, zone: definition.spec.timezoneName, revision: 1,
+                createdMilliseconds: now))
+        try requireRoom(for: schedule.byteCount)
+        _ = schedule.progress.remember(creation.requestID)
+        var times = schedule.times(definition.spec, engine.zones)
+        schedule.progress.seek(after: now / 1_000, &times)
+        if let patch = creation.patch { try schedule.progress.apply(patch, at: now, &times, capacity: bufferCapacity) }
+        schedule.progress.settle(at: now)
+        save(schedule, [.definition, .attributes])
+    }
+
+    private func apply(_ update: ExecutionCommand.UpdateSchedule, _ entry: ScheduleEntry, _ engine: ExecutionMachine)
+        throws(ExecutionRejection)
+    {
+        var schedule = try find(update.scheduleID, entry)
+        var progress = schedule.progress
+        let now = entry.milliseconds
+        guard progress.remember(update.requestID) else { return }
+        guard update.conflictToken.isEmpty || update.conflictToken == progress.conflictToken else {
+            throw .precondition(
+                "schedule '\(schedule.id)' has changed since its conflict token was read: read it again")
+        }
+        let old = schedule.definition
+        var definition = try checked(update.definition, of: schedule.id, engine)
+        definition.memo = definition.memo ?? old.memo
+        definition.searchAttributes = definition.searchAttributes ?? old.searchAttributes
+        let stored = definition.encoded()
+        try requireRoom(for: stored.count - schedule.storedDefinition.count)
+
+        // What was due before the update still happens. So does a time that waits for its jitter, if it still matches.
+        var times = schedule.times(old.spec, engine.zones)
+        _ = progress.collect(at: now, &times, capacity: bufferCapacity)
+        let waiting = progress.isActive ? progress.nextSeconds : 0
+        times = schedule.times(definition.spec, engine.zones)
+        let keepsWaiting = waiting > 0 && waiting <= now / 1_000 && times.next(after: waiting - 1) == .at(waiting)
+        progress.seek(after: keepsWaiting ? waiting - 1 : now / 1_000, &times)
+
+        (progress.policies, progress.state, progress.zone) = (
+            update.policies, update.state, definition.spec.timezoneName
+        )
+        (progress.revision, progress.updatedMilliseconds) = (progress.revision + 1, now)
+        progress.settle(at: now)
+        (schedule.progress, schedule.storedDefinition) = (progress, stored)
+        save(schedule, [.definition, .attributes])
+    }
+
+    /// With the types of its search attributes.
+    private func checked(_ definition: ScheduleDefinition, of id: String, _ engine: ExecutionMachine)
+        throws(ExecutionRejection) -> ScheduleDefinition
+    {
+        guard engine.zones.rules(of: definition.spec.timezoneName) != nil else { throw .outdated }
+        var start = definition.action.request
+        start.addAttributes(scheduleID: id, nominalSeconds: 0)
+        if let problem = engine.problem(in: definition.searchAttributes) ?? engine.problem(in: start.searchAttributes) {
+            throw .invalid(problem)
+        }
+        var typed = definition
+        typed.searchAttributes?.addTypes(engine.searchAttributes)
+        typed.action.searchAttributes?.addTypes(engine.searchAttributes)
+        return typed
+    }
+
+    private func requireRoom(for added: Int) throws(ExecutionRejection) {
+        guard added > 0, byteCount + added > byteCountLimit else { return }
+        throw .precondition(
+            "\(count) schedules take \(byteCount) bytes, and may take \(byteCountLimit): delete some, or shorten their inputs"
+        )
+    }
+
+    // MARK: - Acting
+
+    /// The entry that starts a run also takes its action from the buffer. So an entry that comes twice, or from a former leader,
+    /// finds nothing to start.
+    private func apply(
+        _ advance: ExecutionCommand.AdvanceSchedule, _ entry: ScheduleEntry, _ engine: ExecutionMachine,
+        _ perform: (ExecutionCommand) -> ExecutionResult
+    ) throws(ExecutionRejection) {
+        var schedule = try find(advance.scheduleID, entry)
+        let (definition, now, namespace) = (schedule.definition, entry.milliseconds, entry.namespace.name)
+        // A recovery may have lost the run.
+        if let run = schedule.progress.running, run.workflowID.isExactly(advance.workflowID), !engine.isRunning(run) {
+            schedule.progress.running = nil
+        }
+        var times = schedule.times(definition.spec, engine.zones)
+        var rests = !schedule.progress.collect(at: now, &times, capacity: bufferCapacity)
+        var ending: ExecutionCommand?
+        let isNamed = !advance.workflowID.isEmpty && schedule.target(definition).isExactly(advance.workflowID)
+        let (execution, identity) = (
+            Temporal.WorkflowExecution(workflowID: advance.workflowID), schedule.identity(in: namespace)
+        )
+        switch isNamed ? schedule.progress.operation : nil {
+        case .start(let place):
+            let start = schedule.start(schedule.progress.buffer[place], definition, by: advance, in: namespace)
+            rests = !schedule.progress.take(perform(.start(start)), ofActionAt: place, execution, at: now)
+        case .cancel(let run):
+            schedule.progress.running?.isCancelRequested = true
+            var request = Temporal.RequestCancelWorkflowExecutionRequest(
+                workflowExecution: execution, identity: identity)
+            (request.firstExecutionRunID, request.reason) = (run.firstRunID, "cancelled by schedule overlap policy")
+            ending = .cancel(.init(request: request))
+        case .terminate(let run):
+            var request = Temporal.TerminateWorkflowExecutionRequest(workflowExecution: execution, identity: identity)
+            (request.firstExecutionRunID, request.reason) = (run.firstRunID, "terminated by schedule overlap policy")
+            ending = .terminate(.init(request: request))
+        case nil: break
+        }
+        schedule.progress.settle(at: now, rests: rests)
+        save(schedule)
+        // Last, because `didEnd` changes the schedule, too.
+        if let ending { _ = perform(ending) }
+    }
+
+    package func didEnd(_ run: Execution, at milliseconds: Int64) {
+        guard var schedule = watcher(of: run) else { return }
+        let status = run.state.status
+        schedule.progress.note(status, ofChain: run.state.firstRunID)
+        guard schedule.progress.running?.firstRunID == run.state.firstRunID else { return save(schedule) }
+        schedule.progress.running = nil
+        let before = schedule.outcome
+        switch run.history.event(run.history.count)?.attributes {
+        case .workflowExecutionCompletedEventAttributes(let end): schedule.outcome = .init(result: end.result)
+        case .workflowExecutionFailedEventAttributes(let end): schedule.outcome.failure = end.failure
+        case .workflowExecutionTimedOutEventAttributes:
+            let timeout = Temporal.TimeoutFailureInfo(timeoutType: .startToClose)
+            schedule.outcome.failure =
+                Temporal.Failure(
+                    message: "workflow timeout", source: "Server", failureInfo: .timeoutFailureInfo(timeout)
+                )
+                .encoded()
+        default: break
+        }
+        if isOverfull, schedule.outcome.byteCount > before.byteCount { schedule.outcome = .init() }
+        if status == .failed || status == .timedOut, schedule.progress.policies.pauseOnFailure,
+            !schedule.progress.state.paused
+        {
+            let kind = status == .failed ? "failure" : "timeout"
+            schedule.progress.pause("paused due to workflow \(kind): \(run.request.workflowID)")
+        }
+        schedule.progress.settle(at: milliseconds)
+        let isSame = schedule.outcome.result == before.result && schedule.outcome.failure == before.failure
+        save(schedule, isSame ? [] : .outcome)
+    }
+
+    package func didResume(_ run: Execution, at milliseconds: Int64) {
+        let chain = ScheduledRun(workflowID: run.request.workflowID, firstRunID: run.state.firstRunID)
+        guard let id = run.request.scheduleID, var schedule = self[id, in: run.state.namespace],
+            schedule.progress.recent.contains(where: { $0.startWorkflowResult?.runID == chain.firstRunID })
+        else { return }
+        schedule.progress.note(.running, ofChain: chain.firstRunID)
+        if schedule.progress.running == nil, schedule.progress.policies.overlapPolicy != .allowAll {
+            schedule.progress.running = chain
+        }
+        schedule.progress.settle(at: milliseconds)
+        save(schedule)
+    }
+
+    // MARK: - Time zones
+
+    /// Only a later release replaces a zone, so leaders with different files do not take turns.
+    private func learn(_ offered: TimeZoneRules, at now: Int64, _ engine: ExecutionMachine) throws(ExecutionRejection) {
+        let known = engine.zones[offered.name]
+        if let known, known.release >= offered.release { return }
+        guard offered.isWellFormed else { throw .invalid("the rules of the time zone are malformed") }
+        let rules = known?.continued(by: offered, after: now / 1_000) ?? offered
+        guard rules.isWellFormed, known != nil || engine.zones.count < Self.zoneCountMax else {
+            throw .precondition("the cluster has no room for the time zone '\(offered.name)': use another one")
+        }
+        engine.zones[rules.name] = rules
+        changes.zones.insert(rules.name)
+        guard let known, known.changeSeconds != rules.changeSeconds || known.offsetSeconds != rules.offsetSeconds else {
+            return
+        }
+        // Each finds its next time again, in an entry of its own.
+        for var schedule in schedules(where: { $0.progress.zone == rules.name }) {
+            schedule.progress.cursorSeconds = min(schedule.progress.cursorSeconds, now / 1_000)
+            (schedule.progress.nextSeconds, schedule.progress.nextMilliseconds) = (0, max(1, now))
+            schedule.progress.settle(at: now)
+            save(schedule)
+        }
+    }
+}
+
+extension ScheduleProgress {
+    /// Takes the result of a start. False: the action has to be tried again.
+    fileprivate mutating func take(
+        _ result: ExecutionResult, ofActionAt place: Int, _ workflow: Temporal.WorkflowExecution, at now: Int64
+    ) -> Bool {
+        if case .refused(.exhausted) = result { return false }
+        let action = buffer.remove(at: place)
+        switch result {
+        case .started(_, let runID, _, _):
+            didStart(action, as: .init(workflowID: workflow.workflowID, runID: runID), at: now)
+        case .refused(.alreadyStarted), .refused(.alreadyEnded): skippedCount += 1
+        default:
+            droppedCount += 1
+            let reason =
+                if case .refused(.invalid(let reason)) = result { reason } else { "its namespace is deprecated" }
+            pause("paused because workflow \(workflow.workflowID) cannot start: \(reason)")
+        }
+        return true
+    }
+}

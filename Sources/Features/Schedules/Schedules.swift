@@ -1,0 +1,123 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The schedules of a group. All of them are in memory, in the order in which they are due. The state store has a copy for restarts
+/// and lists.
+package final class Schedules: Feature {
+    struct Deadline: Comparable {
+        let milliseconds: Int64
+        let number: LogIndex
+
+        static func < (one: Self, other: Self) -> Bool {
+            (one.milliseconds, one.number) < (other.milliseconds, other.number)
+        }
+    }
+
+    /// Keeps the table small that has all schedules.
+    private final class Box {
+        let schedule: Schedule
+
+        init(_ schedule: Schedule) { self.schedule = schedule }
+    }
+
+    /// The memory of all schedules of a cluster. Beyond it, none is created or enlarged. A small one counts about 1 KB, and 5 KB
+    /// once it has acted 10 times.
+    static let byteCountMax = 512 << 20
+
+    private var all: [LogIndex: Box] = [:]
+    private var numbers: [Namespace.Number: [UTF8Key: LogIndex]] = [:]
+    /// By the first run of each chain that a schedule waits for.
+    private var watchers: [String: LogIndex] = [:]
+    private(set) var deadlines = ChunkedSortedSet<Deadline>()
+    private(set) var byteCount = 0
+    /// Tests lower it.
+    var byteCountLimit = Schedules.byteCountMax
+    var changes = ScheduleTables.Changes()
+
+    package static var tables: Tables { ScheduleTables.tables }
+
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
+        engine.scheduler = self
+        guard let database = stored?.database else { return }
+        engine.zones = try ScheduleTables.load(from: database) { index(nil, as: $0) }
+    }
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        ScheduleCalls(workflows: workflows).register(on: router)
+        workflows.add(ScheduleDeadlines(workflows))
+    }
+
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        if batch.replacesMachine {
+            changes = .init(schedules: all.mapValues { _ in .all }, zones: Set(engine.zones.keys))
+        }
+        changes.fill(&batch, zones: engine.zones) { self[$0] }
+        changes = .init()
+    }
+
+    package func hasSameState(as other: any Component) -> Bool {
+        guard let other = other as? Schedules else { return false }
+        return count == other.count && all.allSatisfy { $0.value.schedule == other[$0.key] }
+    }
+
+    // MARK: - Finding and changing
+
+    var count: Int { all.count }
+
+    subscript(number: LogIndex) -> Schedule? { all[number]?.schedule }
+
+    subscript(id: String, in namespace: Namespace.Number) -> Schedule? {
+        numbers[namespace]?[UTF8Key(id)].flatMap { self[$0] }
+    }
+
+    /// In no order.
+    func schedules(where isWanted: (Schedule) -> Bool) -> [Schedule] {
+        all.values.lazy.map(\.schedule).filter(isWanted)
+    }
+
+    func watcher(of run: Execution) -> Schedule? {
+        watchers.isEmpty ? nil : watchers[run.state.firstRunID].flatMap { self[$0] }
+    }
+
+    /// What grows on its own may exceed the limit by a quarter. Then buffers hold one action, and results are not kept.
+    var isOverfull: Bool { byteCount > byteCountLimit + byteCountLimit / 4 }
+    var bufferCapacity: Int { isOverfull ? 1 : ScheduleProgress.bufferedCountMax }
+
+    /// - Parameter parts: what has changed besides its progress.
+    func save(_ schedule: Schedule, _ parts: ScheduleTables.Parts = []) {
+        let old = self[schedule.number]
+        let isToggled = old?.progress.state.paused != schedule.progress.state.paused
+        changes.schedules[schedule.number, default: []].formUnion(isToggled ? parts.union(.attributes) : parts)
+        index(old, as: schedule)
+    }
+
+    func remove(_ schedule: Schedule) {
+        changes.schedules[schedule.number] = .all
+        index(schedule, as: nil)
+    }
+
+    private func index(_ old: Schedule?, as new: Schedule?) {
+        if let old {
+            byteCount -= old.byteCount
+            _ = deadlines.remove(Deadline(milliseconds: old.progress.dueMilliseconds, number: old.number))
+            for runID in old.progress.watchedRunIDs { watchers[runID] = nil }
+            if new == nil { (all[old.number], numbers[old.namespace, default: [:]][UTF8Key(old.id)]) = (nil, nil) }
+        }
+        guard let new else { return }
+        byteCount += new.byteCount
+        let due = new.progress.dueMilliseconds
+        if due > 0 { deadlines.insert(Deadline(milliseconds: due, number: new.number)) }
+        for runID in new.progress.watchedRunIDs { watchers[runID] = new.number }
+        all[new.number] = Box(new)
+        if old == nil { numbers[new.namespace, default: [:]][UTF8Key(new.id)] = new.number }
+    }
+
+    package func didDelete(_ namespace: Namespace) {
+        for number in (numbers[namespace.number] ?? [:]).values { if let schedule = self[number] { remove(schedule) } }
+        numbers[namespace.number] = nil
+    }
+}

@@ -21,7 +21,7 @@ struct Schedule: Equatable, Sendable {
     }
 
     var byteCount: Int {
-        let runs = progress.recent.reduce(0) { $0 + 400 + ($1.startWorkflowResult?.workflowID.utf8.count ?? 0) }
+        let runs = progress.recent.reduce(0) { $0 + 250 + ($1.startWorkflowResult?.workflowID.utf8.count ?? 0) }
         let lists = 32 * (progress.buffer.count + progress.backfills.count) + 8 * progress.requestHashes.count
         let texts = id.utf8.count + progress.state.notes.utf8.count
         return Self.overheadByteCount + storedDefinition.count + outcome.byteCount + runs + lists + texts
@@ -36,6 +36,13 @@ struct Schedule: Equatable, Sendable {
         guard case .start(let place) = progress.operation else { return progress.running?.workflowID ?? "" }
         return progress.policies.workflowID(
             prefix: definition.action.workflowID, at: progress.buffer[place].nominalSeconds)
+    }
+
+    /// Tries an entry on a copy, to learn which workflow it will need.
+    func nextTarget(at now: Int64, _ definition: ScheduleDefinition, _ zones: TimeZones, capacity: Int) -> String {
+        var (copy, times) = (self, times(definition.spec, zones))
+        _ = copy.progress.collect(at: now, &times, capacity: capacity)
+        return copy.target(definition)
     }
 
     func start(

@@ -39,9 +39,9 @@ struct ScheduleCalls {
             let command = ExecutionCommand.CreateSchedule(
                 scheduleID: request.scheduleID, requestID: request.requestID, definition: $0, policies: $1, state: $2,
                 patch: request.initialPatch)
-            workflows.execute(.createSchedule(command), in: request.namespaceName, for: call) { _ in
-                Temporal.CreateScheduleResponse(
-                    conflictToken: ScheduleProgress(policies: .init(), state: .init(), revision: 1).conflictToken)
+            let token = ScheduleProgress(policies: .init(), state: .init(), revision: 1).conflictToken
+            execute(.createSchedule(command), on: request.scheduleID, in: request.namespaceName, for: call) {
+                call.respond(Temporal.CreateScheduleResponse(conflictToken: token))
             }
         }
     }
@@ -62,8 +62,24 @@ struct ScheduleCalls {
         guard call.accept(unless: patch.problem) else { return }
         let command = ExecutionCommand.PatchSchedule(
             scheduleID: request.scheduleID, requestID: request.requestID, patch: patch)
-        workflows.execute(.patchSchedule(command), in: request.namespaceName, for: call) { _ in
-            Temporal.PatchScheduleResponse()
+        execute(.patchSchedule(command), on: request.scheduleID, in: request.namespaceName, for: call) {
+            call.respond(Temporal.PatchScheduleResponse())
+        }
+    }
+
+    /// Callers expect the workflow of a trigger to exist when they have their answer. If it does not yet, the leader starts it.
+    private func execute(
+        _ command: ExecutionCommand, on id: String, in name: String, for call: any ServiceCall,
+        answer: @escaping () -> Void
+    ) {
+        workflows.group.propose(command, in: name) { result in
+            guard call.succeeded(result) != nil else { return }
+            let engine = workflows.engine
+            guard let namespace = engine.namespaces[name],
+                let schedule = engine[Schedules.self]?[id, in: namespace.number],
+                schedule.progress.operation != nil
+            else { return answer() }
+            workflows.advance(schedule, at: engine.newestMilliseconds) { _ in answer() }
         }
     }
 

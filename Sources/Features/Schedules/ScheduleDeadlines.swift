@@ -9,6 +9,8 @@ import RaftoralWorkflows
 final class ScheduleDeadlines: TimedJob {
     /// Schedules for which the leader proposes entries at once.
     private static let batchCountMax = 256
+    /// A batch ends with the schedule that exceeds this.
+    private static let batchByteCount = 4 << 20
 
     private weak var workflows: Workflows?
     private(set) var inFlightCount = 0
@@ -20,43 +22,25 @@ final class ScheduleDeadlines: TimedJob {
     var nextDueMilliseconds: Int64? { schedules?.deadlines.first?.milliseconds }
 
     func tick() {
-        guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty
+        guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty,
+            workflows.group.takesCommands
         else { return }
         let now = workflows.group.milliseconds
-        var due: [LogIndex] = []
+        var (due, byteCount): ([Schedule], Int) = ([], 0)
         schedules.deadlines.ascending { deadline in
-            guard deadline.milliseconds <= now else { return false }
-            due.append(deadline.number)
-            return due.count < Self.batchCountMax
+            guard deadline.milliseconds <= now, let schedule = schedules[deadline.number] else { return false }
+            due.append(schedule)
+            byteCount += schedule.byteCount
+            return due.count < Self.batchCountMax && byteCount <= Self.batchByteCount
         }
         inFlightCount = due.count
-        for number in due {
-            guard let schedule = schedules[number],
-                let namespace = workflows.engine.namespaces[number: schedule.namespace]
-            else { invariantBroken("a deadline has its schedule, and a schedule its namespace") }
-            let command = advance(schedule, at: now, capacity: schedules.bufferCapacity, workflows)
-            workflows.group.propose(.advanceSchedule(command), in: namespace.name) { [self] result in
+        for schedule in due {
+            workflows.advance(schedule, at: now) { [self] isDone in
                 inFlightCount -= 1
                 // The rest need not wait for the next tick.
-                if case .success(.done) = result { tick() }
+                if isDone { tick() }
             }
         }
-    }
-
-    /// Tries the entry on a copy, to learn which workflow it will need.
-    private func advance(_ schedule: Schedule, at now: Int64, capacity: Int, _ workflows: Workflows)
-        -> ExecutionCommand.AdvanceSchedule
-    {
-        var schedule = schedule
-        let definition = schedule.definition
-        var times = schedule.times(definition.spec, workflows.engine.zones)
-        _ = schedule.progress.collect(at: now, &times, capacity: capacity)
-        var command = ExecutionCommand.AdvanceSchedule(
-            scheduleID: schedule.id, workflowID: schedule.target(definition), runID: workflows.node.makeRunID())
-        guard definition.functionVersion > 0 else { return command }
-        command.functionVersion = workflows.highestVersion(of: definition.action.workflowType?.name ?? "") ?? 0
-        (command.owner, command.ownerIncarnation) = (workflows.node.id, workflows.node.incarnation)
-        return command
     }
 
     func collect(into exposition: inout Exposition) {
@@ -64,5 +48,23 @@ final class ScheduleDeadlines: TimedJob {
         let labels = [("group", "\(workflows.group.id)")]
         exposition.gauge("raftoral_schedules", "Schedules.", schedules.count, labels)
         exposition.gauge("raftoral_schedule_bytes", "Memory of the schedules.", schedules.byteCount, labels)
+    }
+}
+
+extension Workflows {
+    /// Proposes the next entry of the schedule. Any node may, at any time: the entry does only what is due when it is applied.
+    func advance(_ schedule: Schedule, at now: Int64, completion: @escaping (_ isDone: Bool) -> Void) {
+        guard let schedules = engine.scheduler as? Schedules,
+            let namespace = engine.namespaces[number: schedule.namespace]
+        else { return completion(false) }
+        let definition = schedule.definition
+        let target = schedule.nextTarget(at: now, definition, engine.zones, capacity: schedules.bufferCapacity)
+        var command = ExecutionCommand.AdvanceSchedule(
+            scheduleID: schedule.id, workflowID: target, runID: node.makeRunID())
+        if definition.functionVersion > 0 {
+            command.functionVersion = highestVersion(of: definition.action.workflowType?.name ?? "") ?? 0
+            (command.owner, command.ownerIncarnation) = (node.id, node.incarnation)
+        }
+        group.propose(.advanceSchedule(command), in: namespace.name) { completion((try? $0.get()) == .done) }
     }
 }

@@ -17,7 +17,7 @@ extension ScheduleProgress {
     /// Unfinished backfills of one schedule.
     static let backfillCountMax = 100
     /// Times of one schedule that one log entry deals with.
-    private static let collectedCountMax = 256
+    static let collectedCountMax = 256
     /// A backfill adds to the buffer while that has fewer actions.
     private static let backfilledCount = 10
     static let recentCount = 10
@@ -66,12 +66,12 @@ extension ScheduleProgress {
 
     /// Moves times that have come, and those of backfills, to the buffer. False: it has searched, and found none.
     /// - Parameter capacity: of the buffer.
-    mutating func collect(at now: Int64, _ times: inout ScheduleTimes, capacity: Int) -> Bool {
+    /// - Parameter startingCount: of the actions that may overlap. Further ones wait behind the cursor, where none is dropped.
+    mutating func collect(at now: Int64, _ times: inout ScheduleTimes, capacity: Int, startingCount: Int = 1) -> Bool {
         var count = 0
         var hasRoom: Bool { count < Self.collectedCountMax }
-        // Times that may overlap wait behind the cursor, where none is dropped.
         while isActive, nextMilliseconds > 0, nextMilliseconds <= now, hasRoom, times.leftStepCount > 0,
-            policies.overlapPolicy != .allowAll || !buffer.contains(where: { $0.overlap == .allowAll })
+            policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
         {
             if nextSeconds > 0 {
                 count += 1
@@ -114,6 +114,8 @@ extension ScheduleProgress {
             let count = buffer.count
             buffer.removeAll { $0.overlap == .cancelOther || $0.overlap == .terminateOther }
             skippedCount += Int64(count - buffer.count)
+            // The run may have continued as new since, which forgets a request to cancel.
+            running?.isCancelRequested = false
         default:
             if aheadCount > (action.overlap == .bufferOne ? 1 : 0) {
                 skippedCount += 1

@@ -17,6 +17,7 @@ extension Schedules: Scheduler {
         case .patchSchedule(let patch):
             var schedule = try find(patch.scheduleID, entry)
             guard schedule.progress.remember(patch.requestID) else { return }
+            if isOverfull { try requireRoom(for: patch.patch.backfillRequest.count) }
             var times = schedule.times(schedule.definition.spec, engine.zones)
             try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
             schedule.progress.settle(at: entry.milliseconds)
@@ -81,7 +82,8 @@ extension Schedules: Scheduler {
 
         // What was due before the update still happens. So does a time that waits for its jitter, if it still matches.
         var times = schedule.times(old.spec, engine.zones)
-        _ = progress.collect(at: now, &times, capacity: bufferCapacity)
+        _ = progress.collect(
+            at: now, &times, capacity: bufferCapacity, startingCount: ScheduleProgress.collectedCountMax)
         let waiting = progress.isActive ? progress.nextSeconds : 0
         times = schedule.times(definition.spec, engine.zones)
         let keepsWaiting = waiting > 0 && waiting <= now / 1_000 && times.next(after: waiting - 1) == .at(waiting)
@@ -156,6 +158,7 @@ extension Schedules: Scheduler {
             ending = .terminate(.init(request: request))
         case nil: break
         }
+        if isOverfull { schedule.progress.recent = schedule.progress.recent.suffix(1) }
         schedule.progress.settle(at: now, rests: rests)
         save(schedule)
         // Last, because `didEnd` changes the schedule, too.

@@ -24,7 +24,7 @@ package final class Schedules: Feature {
         init(_ schedule: Schedule) { self.schedule = schedule }
     }
 
-    /// The memory of all schedules of a cluster. Beyond it, none is created or enlarged. A small one counts about 1 KB, and 5 KB
+    /// The memory of all schedules of a cluster. Beyond it, none is created or enlarged. A small one counts about 1 KB, and 4 KB
     /// once it has acted 10 times.
     static let byteCountMax = 512 << 20
 
@@ -83,7 +83,8 @@ package final class Schedules: Feature {
         watchers.isEmpty ? nil : watchers[run.state.firstRunID].flatMap { self[$0] }
     }
 
-    /// What grows on its own may exceed the limit by a quarter. Then buffers hold one action, and results are not kept.
+    /// What grows on its own may exceed the limit by a quarter. Then a schedule keeps one waiting and one recent action, and no
+    /// result.
     var isOverfull: Bool { byteCount > byteCountLimit + byteCountLimit / 4 }
     var bufferCapacity: Int { isOverfull ? 1 : ScheduleProgress.bufferedCountMax }
 

@@ -104,7 +104,7 @@ extension ServiceCall {
     }
 
     /// Nil: the call has failed.
-    func succeeded(_ result: Result<ExecutionResult, CommandError>) -> ExecutionResult? {
+    package func succeeded(_ result: Result<ExecutionResult, CommandError>) -> ExecutionResult? {
         switch result {
         case .success(.refused(let rejection)): rejection.fail(self)
         case .success(.duplicate): fail(.unavailable, "the answer was lost: try again")

@@ -28,12 +28,12 @@ let imports: KeyValuePairs = [
     "Node":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
     "Raftoral":
-        "Raft Storage Transport Protobuf Messages Access ClusterClient Cluster Model Runtime Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Cluster Model Runtime Engine Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Reactor ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
         "Storage Messages Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":

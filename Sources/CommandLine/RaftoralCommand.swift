@@ -50,8 +50,8 @@ struct RaftoralCommand: ParsableCommand {
             """,
         version: Version.text,
         subcommands: [
-            ServeCommand.self, WorkflowCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self,
-            BatchCommand.self, QueueCommand.self, LimitCommand.self, LogCommand.self,
+            ServeCommand.self, WorkflowCommand.self, ScheduleCommand.self, BatchCommand.self, QueueCommand.self,
+            LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)

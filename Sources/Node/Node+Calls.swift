@@ -101,7 +101,7 @@ extension Node {
         try await call(request)
     }
 
-    func call<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds? = nil) async throws(GRPCStatus)
+    package func call<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds? = nil) async throws(GRPCStatus)
         -> Request.Answer
     {
         try await cluster.router.call(request, trace: StepTracing.callerTrace, timeout: timeout)

@@ -1,0 +1,60 @@
+import Foundation
+import Raftoral
+import RaftoralTesting
+import XCTest
+
+private struct Invoice: Workflow {
+    func run(_ customer: String, _ context: Context<Self>) async throws -> String {
+        try await context.sleep(for: .seconds(60))
+        return "billed \(customer)"
+    }
+}
+
+final class ScheduleClientTests: XCTestCase {
+    func testAScheduleStartsASwiftWorkflowEachMonthInItsZone() async throws {
+        try await withTestCluster(Invoice()) { cluster, time in
+            let schedules = cluster.schedules
+            try await schedules.create(
+                "monthly", Invoice.self, "Ada", at: .cron("0 6 1 * *", timeZone: "Europe/Berlin"),
+                options: .init(actionCount: 12))
+            try await time.advance(by: .seconds(400 * 86_400))
+            let year = try await schedules.describe("monthly")
+            XCTAssertEqual(year.startedCount, 12)
+            XCTAssertEqual(year.summary.nextTimes, [])
+            let actions = year.summary.recentActions
+            XCTAssertEqual(Set(actions.map { $0.workflowID.suffix(12) }), ["01T04:00:00Z", "01T05:00:00Z"])
+            XCTAssertEqual(Set(actions.map(\.status)), [.completed])
+            let result = try await cluster.run(of: Invoice.self, id: actions[0].workflowID).result()
+            XCTAssertEqual(result, "billed Ada")
+        }
+    }
+
+    func testAScheduleIsChangedByHand() async throws {
+        try await withTestCluster(Invoice()) { cluster, time in
+            let schedules = cluster.schedules
+            try await schedules.create(
+                "hourly", Invoice.self, "Ada", at: .every(.seconds(3_600)), options: .init(isPaused: true))
+            try await schedules.create("other", Invoice.self, "Bob", at: .init())
+            try await schedules.trigger("hourly")
+            try await schedules.backfill(
+                "hourly", Date(timeIntervalSince1970: 3_600)...Date(timeIntervalSince1970: 10_800))
+            try await time.advance(by: .seconds(86_400))
+            var seen = try await schedules.describe("hourly")
+            XCTAssertEqual([seen.startedCount, seen.waitingCount], [4, 0])
+
+            try await schedules.update("hourly", Invoice.self, "Eve", at: .every(.seconds(86_400)))
+            try await time.advance(by: .seconds(2 * 86_400))
+            try await schedules.pause("hourly", reason: "holiday")
+            let paused = try await schedules.list(where: "TemporalSchedulePaused = true")
+            XCTAssertEqual(paused.map(\.notes), ["holiday"])
+            try await schedules.unpause("hourly")
+            seen = try await schedules.describe("hourly")
+            XCTAssertEqual(seen.startedCount, 6)
+            XCTAssertFalse(seen.summary.isPaused)
+
+            try await schedules.delete("hourly")
+            let left = try await schedules.list()
+            XCTAssertEqual(left.map(\.id), ["other"])
+        }
+    }
+}

@@ -20,7 +20,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 }
 
 enum FuzzTarget: String, CaseIterable {
-    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters
+    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters, schedules
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -43,6 +43,7 @@ enum FuzzTarget: String, CaseIterable {
         case .snapshots: if bytes.first == 0 { restoreSnapshot(bytes) } else { assembleSnapshots(bytes) }
         case .log: decodeLog(bytes)
         case .filters: FuzzFilters.search(bytes)
+        case .schedules: FuzzSchedules.read(bytes)
         }
     }
 }

@@ -244,8 +244,7 @@ def test_each_missing_call_names_its_feature(call):
             error = failure(functools.partial(call.send, method, b""))
             assert error.code() == grpc.StatusCode.UNIMPLEMENTED, method
             assert error.details() == f"Raftoral has no {RULES.heading('missing_calls', method)} yet: {ADVICE}"
-    assert (
-        failure(lambda: call("CreateSchedule", schedule_id="x" * 3_000_000)).details().startswith("Raftoral has no schedules yet")
-    )
+    large = failure(lambda: call("DescribeWorkflowRule", rule_id="x" * 3_000_000))
+    assert large.details().startswith("Raftoral has no workflow rules yet")
     unknown = PATHS["CreateSchedule"] + "s"
     assert failure(lambda: call.node.channel.unary_unary(unknown)(b"")).details() == f"unknown method {unknown}"

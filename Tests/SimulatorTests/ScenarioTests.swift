@@ -17,6 +17,18 @@ final class ScenarioTests: XCTestCase {
         }
     }
 
+    func testEachTimeOfAScheduleHasOneRunThroughCrashes() {
+        for seed: UInt64 in 1...4 {
+            var options = SimulationOptions(seed: seed)
+            options.faultSeconds = 30
+            options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 2]
+            options.playOnly([.schedule])
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, "seed \(seed)")
+            XCTAssertGreaterThan(outcome.statistics.scenarios, 0, "seed \(seed)")
+        }
+    }
+
     func testRunsExpireThroughCrashes() {
         var options = SimulationOptions(seed: 2)
         options.faultSeconds = 8

@@ -26,9 +26,11 @@ public enum ScenarioKind: Sendable {
     case batch
     /// Tasks of two priorities and two fairness keys wait.
     case priorities
+    /// A schedule acts each second, and backfills.
+    case schedule
 
     public static let ordinary: [ScenarioKind] = [
-        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities,
+        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities, .schedule,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -43,6 +45,7 @@ public enum ScenarioKind: Sendable {
         case .limits: LimitScenario(client)
         case .batch: BatchScenario(client)
         case .priorities: PriorityScenario(client)
+        case .schedule: ScheduleScenario(client)
         }
     }
 }

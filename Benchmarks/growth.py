@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import growth_queues
 from growth_nodes import Failed, Grown, Node, free_port, run
+from growth_schedules import schedules
 from measure import PROGRAMS, ROOT, Load, body, field, frame, print_circumstances, table, wait_until
 
 MEBIBYTES_MAX = 1280
@@ -289,6 +290,7 @@ ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
     "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
+    "schedules": (schedules, 1),
 }  # fmt: skip
 
 

@@ -41,13 +41,13 @@ def creation(number: int) -> bytes:
 def schedules(growth: Growth) -> None:
     count, seconds = growth.scaled(100_000), max(5, growth.scaled(60))
     with growth.node() as node, grpc.insecure_channel(node.address) as channel:
-        percent, mebibytes = idle_percent(node, seconds), node.peak_mebibytes
+        percent = idle_percent(node, seconds)
         create = channel.unary_unary("/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule")
         for first in range(0, count, CALLS_AT_ONCE):
             for call in [create.future(creation(number)) for number in range(first, min(count, first + CALLS_AT_ONCE))]:
                 call.result()
         growth.report(f"{count:,} idle schedules: % of a core more than none", idle_percent(node, seconds) - percent, 1)
-        growth.report("… peak resident MiB more", node.peak_mebibytes - mebibytes)
+        growth.report("… peak resident MiB", node.peak_mebibytes)
         node.kill()
         began = time.monotonic()
         node.launch()

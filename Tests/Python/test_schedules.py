@@ -135,6 +135,21 @@ def test_nodes_with_different_zone_files_agree_and_take_the_latest_release(proce
     assert [hour_of_last_time(Caller(node), name) for node in nodes for name in "st"] == [8] * 6
 
 
+def test_a_child_takes_a_zone_that_the_cluster_has_not_used(processes):
+    (node,) = processes.cluster(1)
+    call = Caller(node)
+
+    def start_child(zone):
+        child = {"workflow_id": zone, "workflow_type": {"name": "T"}, "cron_schedule": f"CRON_TZ={zone} 0 12 * * *"}
+        command = {"command_type": "COMMAND_TYPE_START_CHILD_WORKFLOW_EXECUTION", "start_child_workflow_execution_command_attributes": child}
+        call("RespondWorkflowTaskCompleted", task_token=call.poll(call.start()).task_token, commands=[command])
+
+    start_child("Asia/Tokyo")
+    child = call("DescribeWorkflowExecution", execution={"workflow_id": "Asia/Tokyo"}).workflow_execution_info
+    assert child.execution_time.seconds % (24 * HOUR) == 3 * HOUR
+    assert "unknown time zone 'Asia/Nowhere'" in failure(lambda: start_child("Asia/Nowhere")).details()
+
+
 def test_schedules_survive_a_restart_a_backup_and_a_recovery(processes, tmp_path):
     node = processes.node("--bootstrap", "--data-dir", "data").wait_until_running()
     call = Caller(node)

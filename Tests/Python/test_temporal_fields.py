@@ -153,7 +153,7 @@ def test_each_refused_field_fails_its_request_and_names_its_feature(call):
     assert len(cases) > 40
     for method, route in cases:
         field = route[-1]
-        if field.type == Field.TYPE_STRING:
+        if field.type in (Field.TYPE_STRING, Field.TYPE_BYTES):
             content = b"text"
         else:
             content = encoded(1000, 1) if field.message_type else RULES.accepted_up_to(field) + 1

@@ -21,7 +21,7 @@ extension ScheduleProgress {
     /// A backfill adds to the buffer while that has fewer actions.
     private static let backfilledCount = 10
     static let recentCount = 10
-    /// After a search in vain, or a start for which the cluster has no room.
+    /// How long a schedule waits after a search in vain, or after a start for which the cluster has no room.
     static let restMilliseconds: Int64 = 1_000
 
     /// Whether it acts on its own.

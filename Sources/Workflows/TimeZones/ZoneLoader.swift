@@ -13,7 +13,7 @@ package final class ZoneLoader: GroupService {
     private static let fileByteCountMax = 64 << 10
     /// Calls that wait on one node for the files of time zones.
     private static let waitingCountMax = 1_024
-    /// How often the leader looks for a later release.
+    /// How often the leader looks for a later release of the zone database.
     private static let checkInterval = Nanoseconds.seconds(3_600)
 
     package var files: Files = { _, _ in nil }

@@ -1,5 +1,7 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
+import RaftoralProtobuf
 
 extension WorkflowClient {
     /// This client for the workflows of a namespace. Its handles and typed runs stay in that namespace.
@@ -92,5 +94,13 @@ public struct NamespaceClient: WorkflowClient {
         _ request: GetWorkflowProgressRequest
     ) async throws(WorkflowCallError) -> GetWorkflowProgressResponse {
         try await client.workflowProgress(named(request, \.namespace))
+    }
+}
+
+extension NamespaceClient: MethodCaller {
+    func callMethod<Request: MethodRequest>(_ request: Request, kind: CallKind) async throws(WorkflowCallError)
+        -> Request.Answer
+    {
+        try await client.send(request, kind: kind)
     }
 }

@@ -186,3 +186,11 @@ public final class RaftoralClient: WorkflowClient {
         return String(generator.next(), radix: 36) + "-" + String(generator.next(), radix: 36)
     }
 }
+
+extension RaftoralClient: MethodCaller {
+    func callMethod<Request: MethodRequest>(_ request: Request, kind: CallKind) async throws(WorkflowCallError)
+        -> Request.Answer
+    {
+        try await call(Request.methodPath, request, Request.Answer.self, kind: kind, timeout: timeout)
+    }
+}

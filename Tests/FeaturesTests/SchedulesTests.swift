@@ -268,7 +268,7 @@ final class SchedulesTests: XCTestCase {
         XCTAssertEqual([bench.progress.buffer.count, Int(bench.progress.droppedCount)], [1, 2])
     }
 
-    func test_aCronWorkflowBeginsInItsZone() throws {
+    func test_theRunsOfACronWorkflowBeginInItsZone() throws {
         let bench = try Bench()
         let start = ExecutionCommand.start(
             .init(runID: "r", request: .init(workflowID: "w", cronSchedule: "CRON_TZ=Asia/Tokyo 0 12 * * *")))
@@ -276,5 +276,9 @@ final class SchedulesTests: XCTestCase {
         bench.apply(.timeZone(.init(rules: try systemZone("Asia/Tokyo"))))
         bench.apply(start)
         XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [3 * 3_600_000])
+        bench.now = 3 * 3_600
+        bench.apply(.advance(.init(run: bench.engine.cache.runs[0].id.index)))
+        try bench.complete()
+        XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [3 * 3_600_000, 27 * 3_600_000])
     }
 }

@@ -29,6 +29,20 @@ final class ScheduleClientTests: XCTestCase {
         }
     }
 
+    func testAClientElsewhereHasTheSchedulesOfItsNamespace() async throws {
+        try await withTestCluster(Invoice()) { cluster, _ in
+            let thread = try LoopThread()
+            let client = RaftoralClient(peers: [cluster.address], on: thread.loop)
+            try await client.namespace("default").schedules.create("daily", Invoice.self, "Ada", at: .cron("@daily"))
+            let listed = try await client.schedules.list()
+            XCTAssertEqual(listed.map(\.id), ["daily"])
+            let elsewhere = try? await client.namespace("missing").schedules.list()
+            XCTAssertNil(elsewhere)
+            await client.close()
+            await thread.end()
+        }
+    }
+
     func testAScheduleIsChangedByHand() async throws {
         try await withTestCluster(Invoice()) { cluster, time in
             let schedules = cluster.schedules

@@ -152,7 +152,7 @@ extension Execution {
     }
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
-        guard !endsChain, let schedule = CronSchedule(request.cronSchedule),
+        guard !endsChain, let schedule = CronSchedule(request.cronSchedule, zones: change.zones),
             let next = schedule.next(after: change.now, from: state.executionMilliseconds)
         else { return nil }
         return successor(

@@ -89,7 +89,8 @@ struct NamespaceCalls {
                     workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),
-                    memoSizeLimitError: Int64(Validation.payloadByteCountMax))),
+                    memoSizeLimitError: Int64(Validation.payloadByteCountMax)),
+                supportsSchedules: true),
             config: Temporal.NamespaceConfig(
                 workflowExecutionRetentionTtl: Temporal.Duration(milliseconds: retention),
                 historyArchivalState: .disabled,

@@ -359,7 +359,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__data_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[8] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__field_descriptors[9] =
 {
   {
     "name",
@@ -457,6 +457,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "supports_schedules",
+    100,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo, supports_schedules),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__field_indices_by_name[] = {
   6,   /* field[6] = capabilities */
@@ -467,11 +479,13 @@ static const unsigned temporal__api__namespace__v1__namespace_info__field_indice
   0,   /* field[0] = name */
   3,   /* field[3] = owner_email */
   1,   /* field[1] = state */
+  8,   /* field[8] = supports_schedules */
 };
-static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 100, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__descriptor =
 {
@@ -481,10 +495,10 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   "Temporal__Api__Namespace__V1__NamespaceInfo",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo),
-  8,
+  9,
   temporal__api__namespace__v1__namespace_info__field_descriptors,
   temporal__api__namespace__v1__namespace_info__field_indices_by_name,
-  1,  temporal__api__namespace__v1__namespace_info__number_ranges,
+  2,  temporal__api__namespace__v1__namespace_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -16,8 +16,9 @@ extension Temporal {
         public var id: String
         public var capabilities: Temporal.NamespaceInfo.Capabilities?
         public var limits: Temporal.NamespaceInfo.Limits?
+        public var supportsSchedules: Bool
 
-        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", ownerEmail: String = "", data: [String: String] = [:], id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil) {
+        public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", ownerEmail: String = "", data: [String: String] = [:], id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil, supportsSchedules: Bool = false) {
             self.name = name
             self.state = state
             self.description = description
@@ -26,6 +27,7 @@ extension Temporal {
             self.id = id
             self.capabilities = capabilities
             self.limits = limits
+            self.supportsSchedules = supportsSchedules
         }
     }
 }
@@ -52,7 +54,8 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.namespace.v1.NamespaceInfo.data"), try FieldReader.text(entry.pointee.value, "temporal.api.namespace.v1.NamespaceInfo.data")) },
             id: try FieldReader.text(raw.pointee.id, "temporal.api.namespace.v1.NamespaceInfo.id"),
             capabilities: try FieldReader.message(raw.pointee.capabilities),
-            limits: try FieldReader.message(raw.pointee.limits))
+            limits: try FieldReader.message(raw.pointee.limits),
+            supportsSchedules: raw.pointee.supports_schedules != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -65,6 +68,7 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
         raw.pointee.id = writer.text(self.id)
         raw.pointee.capabilities = writer.message(self.capabilities)
         raw.pointee.limits = writer.message(self.limits)
+        raw.pointee.supports_schedules = self.supportsSchedules ? 1 : 0
     }
 }
 

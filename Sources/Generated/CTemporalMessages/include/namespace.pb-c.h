@@ -82,10 +82,11 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo
   char *id;
   Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities *capabilities;
   Temporal__Api__Namespace__V1__NamespaceInfo__Limits *limits;
+  protobuf_c_boolean supports_schedules;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__descriptor) \
-    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, NULL }
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NAMESPACE_STATE__NAMESPACE_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
 
 
 typedef enum {

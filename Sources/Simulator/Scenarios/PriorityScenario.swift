@@ -20,7 +20,14 @@ final class PriorityScenario: Scenario {
             ).encoded()
             return request
         }
-        client.start(requests[...]) { [unowned self] in poll() }
+        client.start(requests[...]) { [unowned self] in awaitBacklog() }
+    }
+
+    /// A follower may apply and acknowledge a start before the leader has applied it.
+    private func awaitBacklog() {
+        client.readBacklog(of: .workflow) { [unowned self] count in
+            if count == ids.count { poll() } else { client.after(100) { [unowned self] in awaitBacklog() } }
+        }
     }
 
     private func poll() {

@@ -9,7 +9,7 @@ RUN scripts/deps.sh make && make dist
 
 FROM debian:12-slim
 RUN apt-get update -q \
-    && apt-get install -y -q --no-install-recommends libstdc++6 \
+    && apt-get install -y -q --no-install-recommends libstdc++6 tzdata \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 5001 --home-dir /data raftoral \
     && install -d -o raftoral -g raftoral -m 700 /data

@@ -817,6 +817,51 @@ void   raftoral__workflow_end__free_unpacked
   assert(message->base.descriptor == &raftoral__workflow_end__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__next_run__init
+                     (Raftoral__NextRun         *message)
+{
+  static const Raftoral__NextRun init_value = RAFTORAL__NEXT_RUN__INIT;
+  *message = init_value;
+}
+size_t raftoral__next_run__get_packed_size
+                     (const Raftoral__NextRun *message)
+{
+  assert(message->base.descriptor == &raftoral__next_run__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__next_run__pack
+                     (const Raftoral__NextRun *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__next_run__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__next_run__pack_to_buffer
+                     (const Raftoral__NextRun *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__next_run__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__NextRun *
+       raftoral__next_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__NextRun *)
+     protobuf_c_message_unpack (&raftoral__next_run__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__next_run__free_unpacked
+                     (Raftoral__NextRun *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__next_run__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__workflow_checkpoint__init
                      (Raftoral__WorkflowCheckpoint         *message)
 {
@@ -1267,6 +1312,63 @@ void   raftoral__start_workflow_request__free_unpacked
   assert(message->base.descriptor == &raftoral__start_workflow_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__run_options__memo_entry__init
+                     (Raftoral__RunOptions__MemoEntry         *message)
+{
+  static const Raftoral__RunOptions__MemoEntry init_value = RAFTORAL__RUN_OPTIONS__MEMO_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__run_options__search_attributes_entry__init
+                     (Raftoral__RunOptions__SearchAttributesEntry         *message)
+{
+  static const Raftoral__RunOptions__SearchAttributesEntry init_value = RAFTORAL__RUN_OPTIONS__SEARCH_ATTRIBUTES_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__run_options__init
+                     (Raftoral__RunOptions         *message)
+{
+  static const Raftoral__RunOptions init_value = RAFTORAL__RUN_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_options__get_packed_size
+                     (const Raftoral__RunOptions *message)
+{
+  assert(message->base.descriptor == &raftoral__run_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_options__pack
+                     (const Raftoral__RunOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_options__pack_to_buffer
+                     (const Raftoral__RunOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunOptions *
+       raftoral__run_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunOptions *)
+     protobuf_c_message_unpack (&raftoral__run_options__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_options__free_unpacked
+                     (Raftoral__RunOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__start_workflow_response__init
                      (Raftoral__StartWorkflowResponse         *message)
 {
@@ -1537,6 +1639,18 @@ void   raftoral__checkpoint_summary__free_unpacked
   assert(message->base.descriptor == &raftoral__checkpoint_summary__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__describe_workflow_response__memo_entry__init
+                     (Raftoral__DescribeWorkflowResponse__MemoEntry         *message)
+{
+  static const Raftoral__DescribeWorkflowResponse__MemoEntry init_value = RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__MEMO_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__describe_workflow_response__search_attributes_entry__init
+                     (Raftoral__DescribeWorkflowResponse__SearchAttributesEntry         *message)
+{
+  static const Raftoral__DescribeWorkflowResponse__SearchAttributesEntry init_value = RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__SEARCH_ATTRIBUTES_ENTRY__INIT;
+  *message = init_value;
+}
 void   raftoral__describe_workflow_response__init
                      (Raftoral__DescribeWorkflowResponse         *message)
 {
@@ -1670,6 +1784,51 @@ void   raftoral__list_workflows_response__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__list_workflows_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__workflow_count__init
+                     (Raftoral__WorkflowCount         *message)
+{
+  static const Raftoral__WorkflowCount init_value = RAFTORAL__WORKFLOW_COUNT__INIT;
+  *message = init_value;
+}
+size_t raftoral__workflow_count__get_packed_size
+                     (const Raftoral__WorkflowCount *message)
+{
+  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__workflow_count__pack
+                     (const Raftoral__WorkflowCount *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__workflow_count__pack_to_buffer
+                     (const Raftoral__WorkflowCount *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__WorkflowCount *
+       raftoral__workflow_count__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__WorkflowCount *)
+     protobuf_c_message_unpack (&raftoral__workflow_count__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__workflow_count__free_unpacked
+                     (Raftoral__WorkflowCount *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__workflow_count__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__terminate_workflow_request__init
@@ -5103,7 +5262,7 @@ const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
   (ProtobufCMessageInit) raftoral__execution_input__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[11] =
 {
   {
     "workflow_id",
@@ -5225,10 +5384,23 @@ static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "options",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowStart, options),
+    &raftoral__run_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   3,   /* field[3] = input */
   9,   /* field[9] = namespace */
+  10,   /* field[10] = options */
   5,   /* field[5] = owner_incarnation */
   4,   /* field[4] = owner_node_id */
   6,   /* field[6] = request_id */
@@ -5241,7 +5413,7 @@ static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_start__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
 {
@@ -5251,14 +5423,14 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   "Raftoral__WorkflowStart",
   "raftoral",
   sizeof(Raftoral__WorkflowStart),
-  10,
+  11,
   raftoral__workflow_start__field_descriptors,
   raftoral__workflow_start__field_indices_by_name,
   1,  raftoral__workflow_start__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[7] =
 {
   {
     "workflow_id",
@@ -5332,10 +5504,23 @@ static const ProtobufCFieldDescriptor raftoral__workflow_end__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "next",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowEnd, next),
+    &raftoral__next_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
   2,   /* field[2] = epoch */
   5,   /* field[5] = failure */
+  6,   /* field[6] = next */
   4,   /* field[4] = result */
   1,   /* field[1] = run_id */
   3,   /* field[3] = status */
@@ -5344,7 +5529,7 @@ static const unsigned raftoral__workflow_end__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_end__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
 {
@@ -5354,11 +5539,88 @@ const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor =
   "Raftoral__WorkflowEnd",
   "raftoral",
   sizeof(Raftoral__WorkflowEnd),
-  6,
+  7,
   raftoral__workflow_end__field_descriptors,
   raftoral__workflow_end__field_indices_by_name,
   1,  raftoral__workflow_end__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_end__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__next_run__field_descriptors[4] =
+{
+  {
+    "workflow_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextRun, workflow_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextRun, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NextRun, input),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unread_positions",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Raftoral__NextRun, n_unread_positions),
+    offsetof(Raftoral__NextRun, unread_positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__next_run__field_indices_by_name[] = {
+  2,   /* field[2] = input */
+  3,   /* field[3] = unread_positions */
+  1,   /* field[1] = version */
+  0,   /* field[0] = workflow_type */
+};
+static const ProtobufCIntRange raftoral__next_run__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__next_run__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.NextRun",
+  "NextRun",
+  "Raftoral__NextRun",
+  "raftoral",
+  sizeof(Raftoral__NextRun),
+  4,
+  raftoral__next_run__field_descriptors,
+  raftoral__next_run__field_indices_by_name,
+  1,  raftoral__next_run__number_ranges,
+  (ProtobufCMessageInit) raftoral__next_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__workflow_checkpoint__field_descriptors[9] =
@@ -5876,7 +6138,7 @@ const ProtobufCMessageDescriptor raftoral__signal_wait__descriptor =
   (ProtobufCMessageInit) raftoral__signal_wait__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[18] =
 {
   {
     "run_id",
@@ -6070,6 +6332,30 @@ static const ProtobufCFieldDescriptor raftoral__delegation__field_descriptors[16
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "parent_end",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, parent_end),
+    &raftoral__parent_end__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_signal",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Delegation, is_signal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delegation__field_indices_by_name[] = {
   10,   /* field[10] = attempt_count_max */
@@ -6080,7 +6366,9 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
   15,   /* field[15] = heartbeat_milliseconds */
   11,   /* field[11] = initial_backoff_milliseconds */
   8,   /* field[8] = input */
+  17,   /* field[17] = is_signal */
   3,   /* field[3] = key */
+  16,   /* field[16] = parent_end */
   2,   /* field[2] = position */
   0,   /* field[0] = run_id */
   7,   /* field[7] = task_queue */
@@ -6092,7 +6380,7 @@ static const unsigned raftoral__delegation__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__delegation__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
 {
@@ -6102,7 +6390,7 @@ const ProtobufCMessageDescriptor raftoral__delegation__descriptor =
   "Raftoral__Delegation",
   "raftoral",
   sizeof(Raftoral__Delegation),
-  16,
+  18,
   raftoral__delegation__field_descriptors,
   raftoral__delegation__field_indices_by_name,
   1,  raftoral__delegation__number_ranges,
@@ -6262,7 +6550,7 @@ const ProtobufCMessageDescriptor raftoral__payload__descriptor =
   (ProtobufCMessageInit) raftoral__payload__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_descriptors[7] =
 {
   {
     "workflow_id",
@@ -6336,10 +6624,23 @@ static const ProtobufCFieldDescriptor raftoral__start_workflow_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "options",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartWorkflowRequest, options),
+    &raftoral__run_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = input */
   5,   /* field[5] = namespace */
+  6,   /* field[6] = options */
   4,   /* field[4] = request_id */
   2,   /* field[2] = version */
   0,   /* field[0] = workflow_id */
@@ -6348,7 +6649,7 @@ static const unsigned raftoral__start_workflow_request__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__start_workflow_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor =
 {
@@ -6358,11 +6659,268 @@ const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor =
   "Raftoral__StartWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__StartWorkflowRequest),
-  6,
+  7,
   raftoral__start_workflow_request__field_descriptors,
   raftoral__start_workflow_request__field_indices_by_name,
   1,  raftoral__start_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__start_workflow_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_options__memo_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions__MemoEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions__MemoEntry, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_options__memo_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__run_options__memo_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__run_options__memo_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunOptions.MemoEntry",
+  "MemoEntry",
+  "Raftoral__RunOptions__MemoEntry",
+  "raftoral",
+  sizeof(Raftoral__RunOptions__MemoEntry),
+  2,
+  raftoral__run_options__memo_entry__field_descriptors,
+  raftoral__run_options__memo_entry__field_indices_by_name,
+  1,  raftoral__run_options__memo_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_options__memo_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_options__search_attributes_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions__SearchAttributesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions__SearchAttributesEntry, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_options__search_attributes_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__run_options__search_attributes_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__run_options__search_attributes_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunOptions.SearchAttributesEntry",
+  "SearchAttributesEntry",
+  "Raftoral__RunOptions__SearchAttributesEntry",
+  "raftoral",
+  sizeof(Raftoral__RunOptions__SearchAttributesEntry),
+  2,
+  raftoral__run_options__search_attributes_entry__field_descriptors,
+  raftoral__run_options__search_attributes_entry__field_indices_by_name,
+  1,  raftoral__run_options__search_attributes_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_options__search_attributes_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_options__field_descriptors[10] =
+{
+  {
+    "timeout_milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, timeout_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_timeout_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, run_timeout_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delay_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, delay_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_reuse",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, id_reuse),
+    &raftoral__id_reuse__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_conflict",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, id_conflict),
+    &raftoral__id_conflict__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "memo",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RunOptions, n_memo),
+    offsetof(Raftoral__RunOptions, memo),
+    &raftoral__run_options__memo_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RunOptions, n_search_attributes),
+    offsetof(Raftoral__RunOptions, search_attributes),
+    &raftoral__run_options__search_attributes_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority_key",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, priority_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_key",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, fairness_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fairness_weight",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunOptions, fairness_weight),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_options__field_indices_by_name[] = {
+  2,   /* field[2] = delay_milliseconds */
+  8,   /* field[8] = fairness_key */
+  9,   /* field[9] = fairness_weight */
+  4,   /* field[4] = id_conflict */
+  3,   /* field[3] = id_reuse */
+  5,   /* field[5] = memo */
+  7,   /* field[7] = priority_key */
+  1,   /* field[1] = run_timeout_milliseconds */
+  6,   /* field[6] = search_attributes */
+  0,   /* field[0] = timeout_milliseconds */
+};
+static const ProtobufCIntRange raftoral__run_options__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raftoral__run_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunOptions",
+  "RunOptions",
+  "Raftoral__RunOptions",
+  "raftoral",
+  sizeof(Raftoral__RunOptions),
+  10,
+  raftoral__run_options__field_descriptors,
+  raftoral__run_options__field_indices_by_name,
+  1,  raftoral__run_options__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__start_workflow_response__field_descriptors[2] =
@@ -6621,7 +7179,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_request__descriptor
   (ProtobufCMessageInit) raftoral__describe_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descriptors[12] =
 {
   {
     "workflow_id",
@@ -6755,11 +7313,24 @@ static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_continued",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowSummary, is_continued),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_summary__field_indices_by_name[] = {
   9,   /* field[9] = checkpoint_count */
   8,   /* field[8] = ended_milliseconds */
   6,   /* field[6] = epoch */
+  11,   /* field[11] = is_continued */
   5,   /* field[5] = owner_node_id */
   1,   /* field[1] = run_id */
   10,   /* field[10] = stalled */
@@ -6772,7 +7343,7 @@ static const unsigned raftoral__workflow_summary__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__workflow_summary__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
 {
@@ -6782,7 +7353,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
   "Raftoral__WorkflowSummary",
   "raftoral",
   sizeof(Raftoral__WorkflowSummary),
-  11,
+  12,
   raftoral__workflow_summary__field_descriptors,
   raftoral__workflow_summary__field_indices_by_name,
   1,  raftoral__workflow_summary__number_ranges,
@@ -6944,7 +7515,109 @@ const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
   (ProtobufCMessageInit) raftoral__checkpoint_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__memo_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse__MemoEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse__MemoEntry, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__describe_workflow_response__memo_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__describe_workflow_response__memo_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__describe_workflow_response__memo_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DescribeWorkflowResponse.MemoEntry",
+  "MemoEntry",
+  "Raftoral__DescribeWorkflowResponse__MemoEntry",
+  "raftoral",
+  sizeof(Raftoral__DescribeWorkflowResponse__MemoEntry),
+  2,
+  raftoral__describe_workflow_response__memo_entry__field_descriptors,
+  raftoral__describe_workflow_response__memo_entry__field_indices_by_name,
+  1,  raftoral__describe_workflow_response__memo_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__describe_workflow_response__memo_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__search_attributes_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse__SearchAttributesEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse__SearchAttributesEntry, value),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__describe_workflow_response__search_attributes_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__describe_workflow_response__search_attributes_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_attributes_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.DescribeWorkflowResponse.SearchAttributesEntry",
+  "SearchAttributesEntry",
+  "Raftoral__DescribeWorkflowResponse__SearchAttributesEntry",
+  "raftoral",
+  sizeof(Raftoral__DescribeWorkflowResponse__SearchAttributesEntry),
+  2,
+  raftoral__describe_workflow_response__search_attributes_entry__field_descriptors,
+  raftoral__describe_workflow_response__search_attributes_entry__field_indices_by_name,
+  1,  raftoral__describe_workflow_response__search_attributes_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[11] =
 {
   {
     "summary",
@@ -7054,6 +7727,30 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "memo",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DescribeWorkflowResponse, n_memo),
+    offsetof(Raftoral__DescribeWorkflowResponse, memo),
+    &raftoral__describe_workflow_response__memo_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DescribeWorkflowResponse, n_search_attributes),
+    offsetof(Raftoral__DescribeWorkflowResponse, search_attributes),
+    &raftoral__describe_workflow_response__search_attributes_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -7061,7 +7758,9 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   4,   /* field[4] = checkpoints */
   3,   /* field[3] = failure */
   1,   /* field[1] = input */
+  9,   /* field[9] = memo */
   2,   /* field[2] = result */
+  10,   /* field[10] = search_attributes */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
@@ -7069,7 +7768,7 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
 static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -7079,14 +7778,14 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  9,
+  11,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
   1,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_descriptors[7] =
 {
   {
     "workflow_type",
@@ -7160,9 +7859,22 @@ static const ProtobufCFieldDescriptor raftoral__list_workflows_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "only_count",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListWorkflowsRequest, only_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__list_workflows_request__field_indices_by_name[] = {
   4,   /* field[4] = namespace */
+  6,   /* field[6] = only_count */
   2,   /* field[2] = page_size */
   3,   /* field[3] = page_token */
   5,   /* field[5] = query */
@@ -7172,7 +7884,7 @@ static const unsigned raftoral__list_workflows_request__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__list_workflows_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__list_workflows_request__descriptor =
 {
@@ -7182,14 +7894,14 @@ const ProtobufCMessageDescriptor raftoral__list_workflows_request__descriptor =
   "Raftoral__ListWorkflowsRequest",
   "raftoral",
   sizeof(Raftoral__ListWorkflowsRequest),
-  6,
+  7,
   raftoral__list_workflows_request__field_descriptors,
   raftoral__list_workflows_request__field_indices_by_name,
   1,  raftoral__list_workflows_request__number_ranges,
   (ProtobufCMessageInit) raftoral__list_workflows_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__list_workflows_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__list_workflows_response__field_descriptors[3] =
 {
   {
     "workflows",
@@ -7215,15 +7927,28 @@ static const ProtobufCFieldDescriptor raftoral__list_workflows_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ListWorkflowsResponse, count),
+    &raftoral__workflow_count__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__list_workflows_response__field_indices_by_name[] = {
+  2,   /* field[2] = count */
   1,   /* field[1] = next_page_token */
   0,   /* field[0] = workflows */
 };
 static const ProtobufCIntRange raftoral__list_workflows_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__list_workflows_response__descriptor =
 {
@@ -7233,11 +7958,49 @@ const ProtobufCMessageDescriptor raftoral__list_workflows_response__descriptor =
   "Raftoral__ListWorkflowsResponse",
   "raftoral",
   sizeof(Raftoral__ListWorkflowsResponse),
-  2,
+  3,
   raftoral__list_workflows_response__field_descriptors,
   raftoral__list_workflows_response__field_indices_by_name,
   1,  raftoral__list_workflows_response__number_ranges,
   (ProtobufCMessageInit) raftoral__list_workflows_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__workflow_count__field_descriptors[1] =
+{
+  {
+    "total",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowCount, total),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__workflow_count__field_indices_by_name[] = {
+  0,   /* field[0] = total */
+};
+static const ProtobufCIntRange raftoral__workflow_count__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__workflow_count__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.WorkflowCount",
+  "WorkflowCount",
+  "Raftoral__WorkflowCount",
+  "raftoral",
+  sizeof(Raftoral__WorkflowCount),
+  1,
+  raftoral__workflow_count__field_descriptors,
+  raftoral__workflow_count__field_indices_by_name,
+  1,  raftoral__workflow_count__number_ranges,
+  (ProtobufCMessageInit) raftoral__workflow_count__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__field_descriptors[4] =
@@ -10136,6 +10899,38 @@ const ProtobufCEnumDescriptor raftoral__owner_change_reason__descriptor =
   raftoral__owner_change_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue raftoral__parent_end__enum_values_by_number[4] =
+{
+  { "PARENT_END_UNSPECIFIED", "RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED", 0 },
+  { "PARENT_END_TERMINATE", "RAFTORAL__PARENT_END__PARENT_END_TERMINATE", 1 },
+  { "PARENT_END_ABANDON", "RAFTORAL__PARENT_END__PARENT_END_ABANDON", 2 },
+  { "PARENT_END_CANCEL", "RAFTORAL__PARENT_END__PARENT_END_CANCEL", 3 },
+};
+static const ProtobufCIntRange raftoral__parent_end__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex raftoral__parent_end__enum_values_by_name[4] =
+{
+  { "PARENT_END_ABANDON", 2 },
+  { "PARENT_END_CANCEL", 3 },
+  { "PARENT_END_TERMINATE", 1 },
+  { "PARENT_END_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor raftoral__parent_end__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.ParentEnd",
+  "ParentEnd",
+  "Raftoral__ParentEnd",
+  "raftoral",
+  4,
+  raftoral__parent_end__enum_values_by_number,
+  4,
+  raftoral__parent_end__enum_values_by_name,
+  1,
+  raftoral__parent_end__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
 static const ProtobufCEnumValue raftoral__workflow_status__enum_values_by_number[7] =
 {
   { "WORKFLOW_STATUS_UNSPECIFIED", "RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED", 0 },
@@ -10172,6 +10967,66 @@ const ProtobufCEnumDescriptor raftoral__workflow_status__descriptor =
   raftoral__workflow_status__enum_values_by_name,
   1,
   raftoral__workflow_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__id_reuse__enum_values_by_number[3] =
+{
+  { "ID_REUSE_ALLOW", "RAFTORAL__ID_REUSE__ID_REUSE_ALLOW", 0 },
+  { "ID_REUSE_UNLESS_COMPLETED", "RAFTORAL__ID_REUSE__ID_REUSE_UNLESS_COMPLETED", 1 },
+  { "ID_REUSE_REJECT", "RAFTORAL__ID_REUSE__ID_REUSE_REJECT", 2 },
+};
+static const ProtobufCIntRange raftoral__id_reuse__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__id_reuse__enum_values_by_name[3] =
+{
+  { "ID_REUSE_ALLOW", 0 },
+  { "ID_REUSE_REJECT", 2 },
+  { "ID_REUSE_UNLESS_COMPLETED", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__id_reuse__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.IdReuse",
+  "IdReuse",
+  "Raftoral__IdReuse",
+  "raftoral",
+  3,
+  raftoral__id_reuse__enum_values_by_number,
+  3,
+  raftoral__id_reuse__enum_values_by_name,
+  1,
+  raftoral__id_reuse__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__id_conflict__enum_values_by_number[3] =
+{
+  { "ID_CONFLICT_FAIL", "RAFTORAL__ID_CONFLICT__ID_CONFLICT_FAIL", 0 },
+  { "ID_CONFLICT_USE_EXISTING", "RAFTORAL__ID_CONFLICT__ID_CONFLICT_USE_EXISTING", 1 },
+  { "ID_CONFLICT_TERMINATE_EXISTING", "RAFTORAL__ID_CONFLICT__ID_CONFLICT_TERMINATE_EXISTING", 2 },
+};
+static const ProtobufCIntRange raftoral__id_conflict__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__id_conflict__enum_values_by_name[3] =
+{
+  { "ID_CONFLICT_FAIL", 0 },
+  { "ID_CONFLICT_TERMINATE_EXISTING", 2 },
+  { "ID_CONFLICT_USE_EXISTING", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.IdConflict",
+  "IdConflict",
+  "Raftoral__IdConflict",
+  "raftoral",
+  3,
+  raftoral__id_conflict__enum_values_by_number,
+  3,
+  raftoral__id_conflict__enum_values_by_name,
+  1,
+  raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[7] =

@@ -7,6 +7,90 @@ import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
 
+/// What the end of a run does to a child that it does not await.
+public enum ParentEnd: ProtobufEnum {
+    case unspecified
+    case terminate
+    case abandon
+    case cancel
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .unspecified
+        case 1: self = .terminate
+        case 2: self = .abandon
+        case 3: self = .cancel
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .unspecified: 0
+        case .terminate: 1
+        case .abandon: 2
+        case .cancel: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
+/// Whether a workflow id whose last run has ended may start again.
+public enum IdReuse: ProtobufEnum {
+    case allow
+    case unlessCompleted
+    case reject
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .allow
+        case 1: self = .unlessCompleted
+        case 2: self = .reject
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .allow: 0
+        case .unlessCompleted: 1
+        case .reject: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
+/// What a start does when its workflow id has a run that is not over.
+public enum IdConflict: ProtobufEnum {
+    case fail
+    case useExisting
+    case terminateExisting
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .fail
+        case 1: self = .useExisting
+        case 2: self = .terminateExisting
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .fail: 0
+        case .useExisting: 1
+        case .terminateExisting: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 public struct ForwardedCall: WireMessage {
     /// The path of the call.
     public var method: String
@@ -739,8 +823,10 @@ extension Command {
         public var trace: TraceContext?
         /// Empty: default. From protocol level 7 on.
         public var namespace: String
+        /// Likewise.
+        public var options: RunOptions?
 
-        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "") {
+        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "", options: RunOptions? = nil) {
             self.workflowID = workflowID
             self.type = type
             self.version = version
@@ -750,6 +836,7 @@ extension Command {
             self.requestID = requestID
             self.trace = trace
             self.namespace = namespace
+            self.options = options
         }
     }
 }
@@ -768,7 +855,8 @@ extension Command.Start: ProtobufMapped {
             ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.WorkflowStart.owner_incarnation"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.WorkflowStart.request_id"),
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.WorkflowStart.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.WorkflowStart.tracestate")),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.WorkflowStart.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.WorkflowStart.namespace"),
+            options: try FieldReader.message(raw.pointee.options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -782,6 +870,7 @@ extension Command.Start: ProtobufMapped {
         raw.pointee.traceparent = writer.text((self.trace?.traceparent ?? ""))
         raw.pointee.tracestate = writer.text((self.trace?.tracestate ?? ""))
         raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.options = writer.message(self.options)
     }
 }
 
@@ -794,13 +883,16 @@ extension Command {
         public var result: Payload?
         /// Empty unless the run failed.
         public var failure: String
+        /// With COMPLETED: the workflow continues as new. From protocol level 7 on.
+        public var next: NextRun?
 
-        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "") {
+        public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil) {
             self.run = run
             self.epoch = epoch
             self.status = status
             self.result = result
             self.failure = failure
+            self.next = next
         }
     }
 }
@@ -815,7 +907,8 @@ extension Command.End: ProtobufMapped {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.WorkflowEnd.epoch"),
             status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.WorkflowEnd.status"),
             result: try FieldReader.message(raw.pointee.result),
-            failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowEnd.failure"))
+            failure: try FieldReader.text(raw.pointee.failure, "raftoral.WorkflowEnd.failure"),
+            next: try FieldReader.message(raw.pointee.next))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -824,6 +917,53 @@ extension Command.End: ProtobufMapped {
         raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
         raw.pointee.result = writer.message(self.result)
         raw.pointee.failure = writer.text(self.failure)
+        raw.pointee.next = writer.message(self.next)
+    }
+}
+
+/// The run that continues a Swift workflow.
+public struct NextRun: WireMessage {
+    public var type: String
+    public var version: UInt32
+    public var input: Payload?
+    /// Waits for signals and updates whose values the code has not received.
+    public var unreadPositions: [UInt32]
+
+    public init(type: String = "", version: UInt32 = 0, input: Payload? = nil, unreadPositions: [UInt32] = []) {
+        self.type = type
+        self.version = version
+        self.input = input
+        self.unreadPositions = unreadPositions
+    }
+}
+
+extension NextRun: ProtobufMessage {
+    public typealias Raw = Raftoral__NextRun
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__next_run__init(raw) }
+    public static var protobufName: StaticString { "raftoral.NextRun" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__next_run__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.NextRun.workflow_type"),
+            version: raw.pointee.version,
+            input: try FieldReader.message(raw.pointee.input),
+            unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_type = writer.text(self.type)
+        raw.pointee.version = self.version
+        raw.pointee.input = writer.message(self.input)
+        raw.pointee.n_unread_positions = self.unreadPositions.count
+        raw.pointee.unread_positions = writer.numbers(self.unreadPositions)
     }
 }
 
@@ -1045,7 +1185,8 @@ extension Command.SignalWait: ProtobufMapped {
 }
 
 extension Command {
-    /// The function has others do something, and waits for its end: an activity of an SDK worker, or a workflow, its child.
+    /// The function has others do something, and waits for its end: an activity of an SDK worker, a workflow that is its child, or the
+    /// delivery of a signal.
     public struct Delegation: Equatable, Sendable {
         public var run: RunID
         public var epoch: Epoch
@@ -1070,8 +1211,13 @@ extension Command {
         public var totalMilliseconds: UInt64
         /// Without a sign of its worker an attempt has failed; 0: none are expected.
         public var heartbeatMilliseconds: UInt64
+        /// From protocol level 7 on.
+        /// set: the function waits only for the start of the child.
+        public var parentEnd: ParentEnd
+        /// `input` goes to `workflow_id` as a signal named `key`.
+        public var isSignal: Bool
 
-        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0) {
+        public init(run: RunID, epoch: Epoch = 0, position: UInt32 = 0, key: String = "", workflowID: String = "", type: String = "", version: UInt32 = 0, taskQueue: String = "", input: Payload? = nil, attemptMilliseconds: UInt64 = 0, attemptCountMax: UInt32 = 0, initialBackoffMilliseconds: UInt64 = 0, backoffFactor: Double = 0, backoffMillisecondsMax: UInt64 = 0, totalMilliseconds: UInt64 = 0, heartbeatMilliseconds: UInt64 = 0, parentEnd: ParentEnd = .unspecified, isSignal: Bool = false) {
             self.run = run
             self.epoch = epoch
             self.position = position
@@ -1088,6 +1234,8 @@ extension Command {
             self.backoffMillisecondsMax = backoffMillisecondsMax
             self.totalMilliseconds = totalMilliseconds
             self.heartbeatMilliseconds = heartbeatMilliseconds
+            self.parentEnd = parentEnd
+            self.isSignal = isSignal
         }
     }
 }
@@ -1113,7 +1261,9 @@ extension Command.Delegation: ProtobufMapped {
             backoffFactor: raw.pointee.backoff_factor,
             backoffMillisecondsMax: raw.pointee.backoff_milliseconds_max,
             totalMilliseconds: raw.pointee.total_milliseconds,
-            heartbeatMilliseconds: raw.pointee.heartbeat_milliseconds)
+            heartbeatMilliseconds: raw.pointee.heartbeat_milliseconds,
+            parentEnd: ParentEnd(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_end.rawValue)),
+            isSignal: raw.pointee.is_signal != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1133,6 +1283,8 @@ extension Command.Delegation: ProtobufMapped {
         raw.pointee.backoff_milliseconds_max = self.backoffMillisecondsMax
         raw.pointee.total_milliseconds = self.totalMilliseconds
         raw.pointee.heartbeat_milliseconds = self.heartbeatMilliseconds
+        raw.pointee.parent_end = .init(rawValue: .init(truncatingIfNeeded: self.parentEnd.rawValue))
+        raw.pointee.is_signal = self.isSignal ? 1 : 0
     }
 }
 
@@ -1222,14 +1374,17 @@ public struct StartWorkflowRequest: WireMessage {
     public var requestID: String
     /// Empty: default.
     public var namespace: String
+    /// From protocol level 7 on.
+    public var options: RunOptions?
 
-    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload? = nil, requestID: String = "", namespace: String = "") {
+    public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload? = nil, requestID: String = "", namespace: String = "", options: RunOptions? = nil) {
         self.workflowID = workflowID
         self.type = type
         self.version = version
         self.input = input
         self.requestID = requestID
         self.namespace = namespace
+        self.options = options
     }
 }
 
@@ -1253,7 +1408,8 @@ extension StartWorkflowRequest: ProtobufMessage {
             version: raw.pointee.version,
             input: try FieldReader.message(raw.pointee.input),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.StartWorkflowRequest.request_id"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartWorkflowRequest.namespace"),
+            options: try FieldReader.message(raw.pointee.options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1263,6 +1419,83 @@ extension StartWorkflowRequest: ProtobufMessage {
         raw.pointee.input = writer.message(self.input)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.options = writer.message(self.options)
+    }
+}
+
+/// How a workflow starts. The fields mean what those of Temporal's API mean.
+public struct RunOptions: WireMessage {
+    /// Of the workflow, with all runs that continue it; 0: none.
+    public var timeoutMilliseconds: UInt64
+    /// Of each run; 0: none.
+    public var runTimeoutMilliseconds: UInt64
+    /// Before the code begins.
+    public var delayMilliseconds: UInt64
+    public var idReuse: IdReuse
+    public var idConflict: IdConflict
+    public var memo: [String: Payload]
+    /// JSON.
+    public var searchAttributes: [String: Payload]
+    /// 1 is the most urgent; 0: the default.
+    public var priorityKey: Int32
+    public var fairnessKey: String
+    /// 0: the default.
+    public var fairnessWeight: Float
+
+    public init(timeoutMilliseconds: UInt64 = 0, runTimeoutMilliseconds: UInt64 = 0, delayMilliseconds: UInt64 = 0, idReuse: IdReuse = .allow, idConflict: IdConflict = .fail, memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], priorityKey: Int32 = 0, fairnessKey: String = "", fairnessWeight: Float = 0) {
+        self.timeoutMilliseconds = timeoutMilliseconds
+        self.runTimeoutMilliseconds = runTimeoutMilliseconds
+        self.delayMilliseconds = delayMilliseconds
+        self.idReuse = idReuse
+        self.idConflict = idConflict
+        self.memo = memo
+        self.searchAttributes = searchAttributes
+        self.priorityKey = priorityKey
+        self.fairnessKey = fairnessKey
+        self.fairnessWeight = fairnessWeight
+    }
+}
+
+extension RunOptions: ProtobufMessage {
+    public typealias Raw = Raftoral__RunOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_options__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunOptions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_options__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            timeoutMilliseconds: raw.pointee.timeout_milliseconds,
+            runTimeoutMilliseconds: raw.pointee.run_timeout_milliseconds,
+            delayMilliseconds: raw.pointee.delay_milliseconds,
+            idReuse: IdReuse(rawValue: Int32(truncatingIfNeeded: raw.pointee.id_reuse.rawValue)),
+            idConflict: IdConflict(rawValue: Int32(truncatingIfNeeded: raw.pointee.id_conflict.rawValue)),
+            memo: try FieldReader.map(raw.pointee.n_memo, raw.pointee.memo) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.RunOptions.memo"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.RunOptions.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            priorityKey: raw.pointee.priority_key,
+            fairnessKey: try FieldReader.text(raw.pointee.fairness_key, "raftoral.RunOptions.fairness_key"),
+            fairnessWeight: raw.pointee.fairness_weight)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.timeout_milliseconds = self.timeoutMilliseconds
+        raw.pointee.run_timeout_milliseconds = self.runTimeoutMilliseconds
+        raw.pointee.delay_milliseconds = self.delayMilliseconds
+        raw.pointee.id_reuse = .init(rawValue: .init(truncatingIfNeeded: self.idReuse.rawValue))
+        raw.pointee.id_conflict = .init(rawValue: .init(truncatingIfNeeded: self.idConflict.rawValue))
+        raw.pointee.n_memo = self.memo.count
+        raw.pointee.memo = writer.map(self.memo, FieldWriter.precedes) { (entry, key, value) in raftoral__run_options__memo_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.n_search_attributes = self.searchAttributes.count
+        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__run_options__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.priority_key = self.priorityKey
+        raw.pointee.fairness_key = writer.text(self.fairnessKey)
+        raw.pointee.fairness_weight = self.fairnessWeight
     }
 }
 
@@ -1448,8 +1681,10 @@ public struct WorkflowSummary: WireMessage {
     public var checkpointCount: UInt32
     /// Why the run does not advance; empty when it does.
     public var stalled: String
+    /// With COMPLETED: the workflow has continued as new.
+    public var isContinued: Bool
 
-    public init(workflowID: String = "", runID: RunID, type: String = "", version: UInt32 = 0, status: WorkflowStatus, ownerNodeID: NodeID = 0, epoch: Epoch = 0, startedMilliseconds: Int64 = 0, endedMilliseconds: Int64 = 0, checkpointCount: UInt32 = 0, stalled: String = "") {
+    public init(workflowID: String = "", runID: RunID, type: String = "", version: UInt32 = 0, status: WorkflowStatus, ownerNodeID: NodeID = 0, epoch: Epoch = 0, startedMilliseconds: Int64 = 0, endedMilliseconds: Int64 = 0, checkpointCount: UInt32 = 0, stalled: String = "", isContinued: Bool = false) {
         self.workflowID = workflowID
         self.runID = runID
         self.type = type
@@ -1461,6 +1696,7 @@ public struct WorkflowSummary: WireMessage {
         self.endedMilliseconds = endedMilliseconds
         self.checkpointCount = checkpointCount
         self.stalled = stalled
+        self.isContinued = isContinued
     }
 }
 
@@ -1489,7 +1725,8 @@ extension WorkflowSummary: ProtobufMessage {
             startedMilliseconds: raw.pointee.started_milliseconds,
             endedMilliseconds: raw.pointee.ended_milliseconds,
             checkpointCount: raw.pointee.checkpoint_count,
-            stalled: try FieldReader.text(raw.pointee.stalled, "raftoral.WorkflowSummary.stalled"))
+            stalled: try FieldReader.text(raw.pointee.stalled, "raftoral.WorkflowSummary.stalled"),
+            isContinued: raw.pointee.is_continued != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1504,6 +1741,7 @@ extension WorkflowSummary: ProtobufMessage {
         raw.pointee.ended_milliseconds = self.endedMilliseconds
         raw.pointee.checkpoint_count = self.checkpointCount
         raw.pointee.stalled = writer.text(self.stalled)
+        raw.pointee.is_continued = self.isContinued ? 1 : 0
     }
 }
 
@@ -1590,8 +1828,10 @@ public struct DescribeWorkflowResponse: WireMessage {
     /// Of the entry that asked the run to end; 0: none did.
     public var cancelLogIndex: LogIndex
     public var cancelReason: String
+    public var memo: [String: Payload]
+    public var searchAttributes: [String: Payload]
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "") {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:]) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -1600,6 +1840,8 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.trace = trace
         self.cancelLogIndex = cancelLogIndex
         self.cancelReason = cancelReason
+        self.memo = memo
+        self.searchAttributes = searchAttributes
     }
 }
 
@@ -1625,7 +1867,9 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             checkpoints: try FieldReader.list(raw.pointee.n_checkpoints, raw.pointee.checkpoints) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.checkpoints") },
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.DescribeWorkflowResponse.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.DescribeWorkflowResponse.tracestate")),
             cancelLogIndex: try FieldReader.identifier(raw.pointee.cancel_log_index, "raftoral.DescribeWorkflowResponse.cancel_log_index"),
-            cancelReason: try FieldReader.text(raw.pointee.cancel_reason, "raftoral.DescribeWorkflowResponse.cancel_reason"))
+            cancelReason: try FieldReader.text(raw.pointee.cancel_reason, "raftoral.DescribeWorkflowResponse.cancel_reason"),
+            memo: try FieldReader.map(raw.pointee.n_memo, raw.pointee.memo) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.memo"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1639,6 +1883,10 @@ extension DescribeWorkflowResponse: ProtobufMessage {
         raw.pointee.tracestate = writer.text((self.trace?.tracestate ?? ""))
         raw.pointee.cancel_log_index = self.cancelLogIndex.rawValue
         raw.pointee.cancel_reason = writer.text(self.cancelReason)
+        raw.pointee.n_memo = self.memo.count
+        raw.pointee.memo = writer.map(self.memo, FieldWriter.precedes) { (entry, key, value) in raftoral__describe_workflow_response__memo_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.n_search_attributes = self.searchAttributes.count
+        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__describe_workflow_response__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
     }
 }
 
@@ -1655,14 +1903,17 @@ public struct ListWorkflowsRequest: WireMessage {
     public var namespace: String
     /// A filter of Temporal's API. With one, the list has that API's order.
     public var query: String
+    /// The answer has the number of all runs that match, and no page.
+    public var onlyCount: Bool
 
-    public init(type: String = "", status: WorkflowStatus? = nil, pageSize: UInt32 = 0, pageToken: String = "", namespace: String = "", query: String = "") {
+    public init(type: String = "", status: WorkflowStatus? = nil, pageSize: UInt32 = 0, pageToken: String = "", namespace: String = "", query: String = "", onlyCount: Bool = false) {
         self.type = type
         self.status = status
         self.pageSize = pageSize
         self.pageToken = pageToken
         self.namespace = namespace
         self.query = query
+        self.onlyCount = onlyCount
     }
 }
 
@@ -1686,7 +1937,8 @@ extension ListWorkflowsRequest: ProtobufMessage {
             pageSize: raw.pointee.page_size,
             pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ListWorkflowsRequest.page_token"),
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListWorkflowsRequest.namespace"),
-            query: try FieldReader.text(raw.pointee.query, "raftoral.ListWorkflowsRequest.query"))
+            query: try FieldReader.text(raw.pointee.query, "raftoral.ListWorkflowsRequest.query"),
+            onlyCount: raw.pointee.only_count != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1696,6 +1948,7 @@ extension ListWorkflowsRequest: ProtobufMessage {
         raw.pointee.page_token = writer.text(self.pageToken)
         raw.pointee.namespace_ = writer.text(self.namespace)
         raw.pointee.query = writer.text(self.query)
+        raw.pointee.only_count = self.onlyCount ? 1 : 0
     }
 }
 
@@ -1704,10 +1957,13 @@ public struct ListWorkflowsResponse: WireMessage {
     public var workflows: [WorkflowSummary]
     /// Empty on the last page.
     public var nextPageToken: String
+    /// For only_count.
+    public var count: WorkflowCount?
 
-    public init(workflows: [WorkflowSummary] = [], nextPageToken: String = "") {
+    public init(workflows: [WorkflowSummary] = [], nextPageToken: String = "", count: WorkflowCount? = nil) {
         self.workflows = workflows
         self.nextPageToken = nextPageToken
+        self.count = count
     }
 }
 
@@ -1727,13 +1983,47 @@ extension ListWorkflowsResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workflows: try FieldReader.list(raw.pointee.n_workflows, raw.pointee.workflows) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListWorkflowsResponse.workflows") },
-            nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.ListWorkflowsResponse.next_page_token"))
+            nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.ListWorkflowsResponse.next_page_token"),
+            count: try FieldReader.message(raw.pointee.count))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.n_workflows = self.workflows.count
         raw.pointee.workflows = writer.list(self.workflows) { element in writer.present(element) }
         raw.pointee.next_page_token = writer.text(self.nextPageToken)
+        raw.pointee.count = writer.message(self.count)
+    }
+}
+
+/// How many runs match.
+public struct WorkflowCount: WireMessage {
+    public var total: UInt64
+
+    public init(total: UInt64 = 0) {
+        self.total = total
+    }
+}
+
+extension WorkflowCount: ProtobufMessage {
+    public typealias Raw = Raftoral__WorkflowCount
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__workflow_count__init(raw) }
+    public static var protobufName: StaticString { "raftoral.WorkflowCount" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__workflow_count__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            total: raw.pointee.total)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.total = self.total
     }
 }
 

@@ -33,6 +33,7 @@ typedef struct Raftoral__WorkflowCommand Raftoral__WorkflowCommand;
 typedef struct Raftoral__ExecutionInput Raftoral__ExecutionInput;
 typedef struct Raftoral__WorkflowStart Raftoral__WorkflowStart;
 typedef struct Raftoral__WorkflowEnd Raftoral__WorkflowEnd;
+typedef struct Raftoral__NextRun Raftoral__NextRun;
 typedef struct Raftoral__WorkflowCheckpoint Raftoral__WorkflowCheckpoint;
 typedef struct Raftoral__OwnerChange Raftoral__OwnerChange;
 typedef struct Raftoral__TimerStart Raftoral__TimerStart;
@@ -43,6 +44,9 @@ typedef struct Raftoral__RunStall Raftoral__RunStall;
 typedef struct Raftoral__GroupSettings Raftoral__GroupSettings;
 typedef struct Raftoral__Payload Raftoral__Payload;
 typedef struct Raftoral__StartWorkflowRequest Raftoral__StartWorkflowRequest;
+typedef struct Raftoral__RunOptions Raftoral__RunOptions;
+typedef struct Raftoral__RunOptions__MemoEntry Raftoral__RunOptions__MemoEntry;
+typedef struct Raftoral__RunOptions__SearchAttributesEntry Raftoral__RunOptions__SearchAttributesEntry;
 typedef struct Raftoral__StartWorkflowResponse Raftoral__StartWorkflowResponse;
 typedef struct Raftoral__GetWorkflowResultRequest Raftoral__GetWorkflowResultRequest;
 typedef struct Raftoral__GetWorkflowResultResponse Raftoral__GetWorkflowResultResponse;
@@ -50,8 +54,11 @@ typedef struct Raftoral__DescribeWorkflowRequest Raftoral__DescribeWorkflowReque
 typedef struct Raftoral__WorkflowSummary Raftoral__WorkflowSummary;
 typedef struct Raftoral__CheckpointSummary Raftoral__CheckpointSummary;
 typedef struct Raftoral__DescribeWorkflowResponse Raftoral__DescribeWorkflowResponse;
+typedef struct Raftoral__DescribeWorkflowResponse__MemoEntry Raftoral__DescribeWorkflowResponse__MemoEntry;
+typedef struct Raftoral__DescribeWorkflowResponse__SearchAttributesEntry Raftoral__DescribeWorkflowResponse__SearchAttributesEntry;
 typedef struct Raftoral__ListWorkflowsRequest Raftoral__ListWorkflowsRequest;
 typedef struct Raftoral__ListWorkflowsResponse Raftoral__ListWorkflowsResponse;
+typedef struct Raftoral__WorkflowCount Raftoral__WorkflowCount;
 typedef struct Raftoral__TerminateWorkflowRequest Raftoral__TerminateWorkflowRequest;
 typedef struct Raftoral__TerminateWorkflowResponse Raftoral__TerminateWorkflowResponse;
 typedef struct Raftoral__DeleteWorkflowRequest Raftoral__DeleteWorkflowRequest;
@@ -148,6 +155,16 @@ typedef enum _Raftoral__OwnerChangeReason {
   RAFTORAL__OWNER_CHANGE_REASON__LOAD_BALANCING = 1
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__OWNER_CHANGE_REASON)
 } Raftoral__OwnerChangeReason;
+/*
+ * What the end of a run does to a child that it does not await.
+ */
+typedef enum _Raftoral__ParentEnd {
+  RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED = 0,
+  RAFTORAL__PARENT_END__PARENT_END_TERMINATE = 1,
+  RAFTORAL__PARENT_END__PARENT_END_ABANDON = 2,
+  RAFTORAL__PARENT_END__PARENT_END_CANCEL = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__PARENT_END)
+} Raftoral__ParentEnd;
 typedef enum _Raftoral__WorkflowStatus {
   RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED = 0,
   RAFTORAL__WORKFLOW_STATUS__RUNNING = 1,
@@ -158,6 +175,24 @@ typedef enum _Raftoral__WorkflowStatus {
   RAFTORAL__WORKFLOW_STATUS__TIMED_OUT = 6
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__WORKFLOW_STATUS)
 } Raftoral__WorkflowStatus;
+/*
+ * Whether a workflow id whose last run has ended may start again.
+ */
+typedef enum _Raftoral__IdReuse {
+  RAFTORAL__ID_REUSE__ID_REUSE_ALLOW = 0,
+  RAFTORAL__ID_REUSE__ID_REUSE_UNLESS_COMPLETED = 1,
+  RAFTORAL__ID_REUSE__ID_REUSE_REJECT = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ID_REUSE)
+} Raftoral__IdReuse;
+/*
+ * What a start does when its workflow id has a run that is not over.
+ */
+typedef enum _Raftoral__IdConflict {
+  RAFTORAL__ID_CONFLICT__ID_CONFLICT_FAIL = 0,
+  RAFTORAL__ID_CONFLICT__ID_CONFLICT_USE_EXISTING = 1,
+  RAFTORAL__ID_CONFLICT__ID_CONFLICT_TERMINATE_EXISTING = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ID_CONFLICT)
+} Raftoral__IdConflict;
 
 /* --- messages --- */
 
@@ -548,10 +583,14 @@ struct  Raftoral__WorkflowStart
    * empty: default. From protocol level 7 on
    */
   char *namespace_;
+  /*
+   * likewise
+   */
+  Raftoral__RunOptions *options;
 };
 #define RAFTORAL__WORKFLOW_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Raftoral__WorkflowEnd
@@ -569,10 +608,34 @@ struct  Raftoral__WorkflowEnd
    * empty unless the run failed
    */
   char *failure;
+  /*
+   * with COMPLETED: the workflow continues as new. From protocol level 7 on
+   */
+  Raftoral__NextRun *next;
 };
 #define RAFTORAL__WORKFLOW_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_end__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * The run that continues a Swift workflow.
+ */
+struct  Raftoral__NextRun
+{
+  ProtobufCMessage base;
+  char *workflow_type;
+  uint32_t version;
+  Raftoral__Payload *input;
+  /*
+   * waits for signals and updates whose values the code has not received
+   */
+  size_t n_unread_positions;
+  uint32_t *unread_positions;
+};
+#define RAFTORAL__NEXT_RUN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__next_run__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, NULL, 0,NULL }
 
 
 struct  Raftoral__WorkflowCheckpoint
@@ -678,7 +741,8 @@ struct  Raftoral__SignalWait
 
 
 /*
- * The function has others do something, and waits for its end: an activity of an SDK worker, or a workflow, its child.
+ * The function has others do something, and waits for its end: an activity of an SDK worker, a workflow that is its child, or the
+ * delivery of a signal.
  */
 struct  Raftoral__Delegation
 {
@@ -720,10 +784,21 @@ struct  Raftoral__Delegation
    * without a sign of its worker an attempt has failed; 0: none are expected
    */
   uint64_t heartbeat_milliseconds;
+  /*
+   * From protocol level 7 on.
+   */
+  /*
+   * set: the function waits only for the start of the child
+   */
+  Raftoral__ParentEnd parent_end;
+  /*
+   * `input` goes to `workflow_id` as a signal named `key`
+   */
+  protobuf_c_boolean is_signal;
 };
 #define RAFTORAL__DELEGATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delegation__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, RAFTORAL__PARENT_END__PARENT_END_UNSPECIFIED, 0 }
 
 
 /*
@@ -795,10 +870,78 @@ struct  Raftoral__StartWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * from protocol level 7 on
+   */
+  Raftoral__RunOptions *options;
 };
 #define RAFTORAL__START_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Raftoral__RunOptions__MemoEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__RUN_OPTIONS__MEMO_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_options__memo_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Raftoral__RunOptions__SearchAttributesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__RUN_OPTIONS__SEARCH_ATTRIBUTES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_options__search_attributes_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * How a workflow starts. The fields mean what those of Temporal's API mean.
+ */
+struct  Raftoral__RunOptions
+{
+  ProtobufCMessage base;
+  /*
+   * of the workflow, with all runs that continue it; 0: none
+   */
+  uint64_t timeout_milliseconds;
+  /*
+   * of each run; 0: none
+   */
+  uint64_t run_timeout_milliseconds;
+  /*
+   * before the code begins
+   */
+  uint64_t delay_milliseconds;
+  Raftoral__IdReuse id_reuse;
+  Raftoral__IdConflict id_conflict;
+  size_t n_memo;
+  Raftoral__RunOptions__MemoEntry **memo;
+  /*
+   * JSON
+   */
+  size_t n_search_attributes;
+  Raftoral__RunOptions__SearchAttributesEntry **search_attributes;
+  /*
+   * 1 is the most urgent; 0: the default
+   */
+  int32_t priority_key;
+  char *fairness_key;
+  /*
+   * 0: the default
+   */
+  float fairness_weight;
+};
+#define RAFTORAL__RUN_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_options__descriptor) \
+    , 0, 0, 0, RAFTORAL__ID_REUSE__ID_REUSE_ALLOW, RAFTORAL__ID_CONFLICT__ID_CONFLICT_FAIL, 0,NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -905,10 +1048,14 @@ struct  Raftoral__WorkflowSummary
    * why the run does not advance; empty when it does
    */
   char *stalled;
+  /*
+   * with COMPLETED: the workflow has continued as new
+   */
+  protobuf_c_boolean is_continued;
 };
 #define RAFTORAL__WORKFLOW_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_summary__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -942,6 +1089,28 @@ struct  Raftoral__CheckpointSummary
     , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
+struct  Raftoral__DescribeWorkflowResponse__MemoEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__MEMO_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__memo_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Raftoral__DescribeWorkflowResponse__SearchAttributesEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  Raftoral__Payload *value;
+};
+#define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__SEARCH_ATTRIBUTES_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__search_attributes_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
 /*
  * A run with its history, in the order of positions.
  */
@@ -964,10 +1133,14 @@ struct  Raftoral__DescribeWorkflowResponse
    */
   uint64_t cancel_log_index;
   char *cancel_reason;
+  size_t n_memo;
+  Raftoral__DescribeWorkflowResponse__MemoEntry **memo;
+  size_t n_search_attributes;
+  Raftoral__DescribeWorkflowResponse__SearchAttributesEntry **search_attributes;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL }
 
 
 /*
@@ -997,10 +1170,14 @@ struct  Raftoral__ListWorkflowsRequest
    * a filter of Temporal's API. With one, the list has that API's order
    */
   char *query;
+  /*
+   * the answer has the number of all runs that match, and no page
+   */
+  protobuf_c_boolean only_count;
 };
 #define RAFTORAL__LIST_WORKFLOWS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_workflows_request__descriptor) \
-    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1015,10 +1192,27 @@ struct  Raftoral__ListWorkflowsResponse
    * empty on the last page
    */
   char *next_page_token;
+  /*
+   * for only_count
+   */
+  Raftoral__WorkflowCount *count;
 };
 #define RAFTORAL__LIST_WORKFLOWS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__list_workflows_response__descriptor) \
-    , 0,NULL, (char *)protobuf_c_empty_string }
+    , 0,NULL, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * How many runs match.
+ */
+struct  Raftoral__WorkflowCount
+{
+  ProtobufCMessage base;
+  uint64_t total;
+};
+#define RAFTORAL__WORKFLOW_COUNT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_count__descriptor) \
+    , 0 }
 
 
 /*
@@ -2214,6 +2408,25 @@ Raftoral__WorkflowEnd *
 void   raftoral__workflow_end__free_unpacked
                      (Raftoral__WorkflowEnd *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__NextRun methods */
+void   raftoral__next_run__init
+                     (Raftoral__NextRun         *message);
+size_t raftoral__next_run__get_packed_size
+                     (const Raftoral__NextRun   *message);
+size_t raftoral__next_run__pack
+                     (const Raftoral__NextRun   *message,
+                      uint8_t             *out);
+size_t raftoral__next_run__pack_to_buffer
+                     (const Raftoral__NextRun   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__NextRun *
+       raftoral__next_run__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__next_run__free_unpacked
+                     (Raftoral__NextRun *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__WorkflowCheckpoint methods */
 void   raftoral__workflow_checkpoint__init
                      (Raftoral__WorkflowCheckpoint         *message);
@@ -2404,6 +2617,31 @@ Raftoral__StartWorkflowRequest *
 void   raftoral__start_workflow_request__free_unpacked
                      (Raftoral__StartWorkflowRequest *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__RunOptions__MemoEntry methods */
+void   raftoral__run_options__memo_entry__init
+                     (Raftoral__RunOptions__MemoEntry         *message);
+/* Raftoral__RunOptions__SearchAttributesEntry methods */
+void   raftoral__run_options__search_attributes_entry__init
+                     (Raftoral__RunOptions__SearchAttributesEntry         *message);
+/* Raftoral__RunOptions methods */
+void   raftoral__run_options__init
+                     (Raftoral__RunOptions         *message);
+size_t raftoral__run_options__get_packed_size
+                     (const Raftoral__RunOptions   *message);
+size_t raftoral__run_options__pack
+                     (const Raftoral__RunOptions   *message,
+                      uint8_t             *out);
+size_t raftoral__run_options__pack_to_buffer
+                     (const Raftoral__RunOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunOptions *
+       raftoral__run_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_options__free_unpacked
+                     (Raftoral__RunOptions *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__StartWorkflowResponse methods */
 void   raftoral__start_workflow_response__init
                      (Raftoral__StartWorkflowResponse         *message);
@@ -2518,6 +2756,12 @@ Raftoral__CheckpointSummary *
 void   raftoral__checkpoint_summary__free_unpacked
                      (Raftoral__CheckpointSummary *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__DescribeWorkflowResponse__MemoEntry methods */
+void   raftoral__describe_workflow_response__memo_entry__init
+                     (Raftoral__DescribeWorkflowResponse__MemoEntry         *message);
+/* Raftoral__DescribeWorkflowResponse__SearchAttributesEntry methods */
+void   raftoral__describe_workflow_response__search_attributes_entry__init
+                     (Raftoral__DescribeWorkflowResponse__SearchAttributesEntry         *message);
 /* Raftoral__DescribeWorkflowResponse methods */
 void   raftoral__describe_workflow_response__init
                      (Raftoral__DescribeWorkflowResponse         *message);
@@ -2574,6 +2818,25 @@ Raftoral__ListWorkflowsResponse *
                       const uint8_t       *data);
 void   raftoral__list_workflows_response__free_unpacked
                      (Raftoral__ListWorkflowsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__WorkflowCount methods */
+void   raftoral__workflow_count__init
+                     (Raftoral__WorkflowCount         *message);
+size_t raftoral__workflow_count__get_packed_size
+                     (const Raftoral__WorkflowCount   *message);
+size_t raftoral__workflow_count__pack
+                     (const Raftoral__WorkflowCount   *message,
+                      uint8_t             *out);
+size_t raftoral__workflow_count__pack_to_buffer
+                     (const Raftoral__WorkflowCount   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__WorkflowCount *
+       raftoral__workflow_count__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__workflow_count__free_unpacked
+                     (Raftoral__WorkflowCount *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__TerminateWorkflowRequest methods */
 void   raftoral__terminate_workflow_request__init
@@ -3562,6 +3825,9 @@ typedef void (*Raftoral__WorkflowStart_Closure)
 typedef void (*Raftoral__WorkflowEnd_Closure)
                  (const Raftoral__WorkflowEnd *message,
                   void *closure_data);
+typedef void (*Raftoral__NextRun_Closure)
+                 (const Raftoral__NextRun *message,
+                  void *closure_data);
 typedef void (*Raftoral__WorkflowCheckpoint_Closure)
                  (const Raftoral__WorkflowCheckpoint *message,
                   void *closure_data);
@@ -3592,6 +3858,15 @@ typedef void (*Raftoral__Payload_Closure)
 typedef void (*Raftoral__StartWorkflowRequest_Closure)
                  (const Raftoral__StartWorkflowRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__RunOptions__MemoEntry_Closure)
+                 (const Raftoral__RunOptions__MemoEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__RunOptions__SearchAttributesEntry_Closure)
+                 (const Raftoral__RunOptions__SearchAttributesEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__RunOptions_Closure)
+                 (const Raftoral__RunOptions *message,
+                  void *closure_data);
 typedef void (*Raftoral__StartWorkflowResponse_Closure)
                  (const Raftoral__StartWorkflowResponse *message,
                   void *closure_data);
@@ -3610,6 +3885,12 @@ typedef void (*Raftoral__WorkflowSummary_Closure)
 typedef void (*Raftoral__CheckpointSummary_Closure)
                  (const Raftoral__CheckpointSummary *message,
                   void *closure_data);
+typedef void (*Raftoral__DescribeWorkflowResponse__MemoEntry_Closure)
+                 (const Raftoral__DescribeWorkflowResponse__MemoEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__DescribeWorkflowResponse__SearchAttributesEntry_Closure)
+                 (const Raftoral__DescribeWorkflowResponse__SearchAttributesEntry *message,
+                  void *closure_data);
 typedef void (*Raftoral__DescribeWorkflowResponse_Closure)
                  (const Raftoral__DescribeWorkflowResponse *message,
                   void *closure_data);
@@ -3618,6 +3899,9 @@ typedef void (*Raftoral__ListWorkflowsRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__ListWorkflowsResponse_Closure)
                  (const Raftoral__ListWorkflowsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__WorkflowCount_Closure)
+                 (const Raftoral__WorkflowCount *message,
                   void *closure_data);
 typedef void (*Raftoral__TerminateWorkflowRequest_Closure)
                  (const Raftoral__TerminateWorkflowRequest *message,
@@ -4121,7 +4405,10 @@ extern const ProtobufCEnumDescriptor    raftoral__handshake_verdict__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__raft_role__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__checkpoint_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__owner_change_reason__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__parent_end__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__workflow_status__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__id_reuse__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__id_conflict__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__node_instance__descriptor;
@@ -4140,6 +4427,7 @@ extern const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__execution_input__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_end__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__next_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__owner_change__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__timer_start__descriptor;
@@ -4150,6 +4438,9 @@ extern const ProtobufCMessageDescriptor raftoral__run_stall__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__group_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__payload__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_workflow_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_options__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_options__memo_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_options__search_attributes_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_workflow_result_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_workflow_result_response__descriptor;
@@ -4157,8 +4448,11 @@ extern const ProtobufCMessageDescriptor raftoral__describe_workflow_request__des
 extern const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__describe_workflow_response__memo_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_attributes_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_workflows_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_workflows_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__workflow_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor;

@@ -40,6 +40,12 @@ extension WorkflowLimits {
         try require(failure: end.failure)
     }
 
+    package func check(_ next: NextRun) throws(CommandRejection) {
+        try require(identifier: next.type, "workflow type of the next run")
+        try require(payload: next.input)
+        if next.version == 0 { throw .invalid("the next run has the version 0; versions begin with 1") }
+    }
+
     /// - Parameter stateByteCount: of all that counts for the limit of the state.
     package func check(
         _ record: HistoryEvent, of run: WorkflowRun, stateByteCount: Int
@@ -53,5 +59,18 @@ extension WorkflowLimits {
         let byteCount = record.byteCount
         try require(.historyByteCount, run.byteCount + byteCount, max: historyByteCountPerRunMax)
         try require(.stateByteCount, stateByteCount + byteCount, max: stateByteCountMax)
+    }
+}
+
+extension Command {
+    /// What a node of release 0.2.0 would pass over in the command. Nil: nothing. Nobody proposes it below protocol level 7.
+    package var featureOfLevel7: String? {
+        switch self {
+        case .start(let start) where start.options != nil: "options of a start"
+        case .end(let end) where end.next != nil: "continue-as-new"
+        case .delegation(let delegation) where delegation.isSignal: "signals to other workflows"
+        case .delegation(let delegation) where delegation.parentEnd != .unspecified: "children that are not awaited"
+        default: nil
+        }
     }
 }

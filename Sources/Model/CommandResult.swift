@@ -46,6 +46,8 @@ public enum CommandResult: Equatable, Sendable {
 public enum CommandRejection: Error, Equatable, Sendable {
     /// The workflow id has a run that is not over.
     case alreadyExists(RunID)
+    /// The last run of the workflow id has ended, and the start's policy forbids another one.
+    case alreadyEnded(RunID)
     case unknownRun(RunID)
     case runEnded(RunID, WorkflowStatus)
     case runStalled(RunID)
@@ -79,6 +81,7 @@ extension CommandRejection: CustomStringConvertible {
     public var description: String {
         switch self {
         case .alreadyExists(let run): "the workflow id is in use: run \(run) is not over"
+        case .alreadyEnded(let run): "the workflow id was used by run \(run), and this start does not allow its reuse"
         case .unknownRun(let run): "there is no run \(run)"
         case .runEnded(let run, let status): "run \(run) is over: \(status)"
         case .runStalled(let run): "run \(run) is stalled"

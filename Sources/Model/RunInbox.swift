@@ -1,27 +1,27 @@
 import RaftoralBase
 
+/// A signal or an update.
+package struct RunMessage {
+    package var kind: HistoryEventKind
+    package var name: String
+    package var value: Payload
+    /// Empty: it is a signal.
+    package var updateID = ""
+
+    var byteCount: Int { name.utf8.count + value.byteCount + updateID.utf8.count }
+}
+
 /// Signals and updates for a run, and the places of its function that wait for them.
 struct RunInbox {
-    struct Message {
-        /// `signal` or `update`.
-        var kind: HistoryEventKind
-        var name: String
-        var value: Payload
-        /// Empty: it is a signal.
-        var updateID = ""
-
-        var byteCount: Int { name.utf8.count + value.byteCount + updateID.utf8.count }
-    }
-
     /// That the function has not asked for, oldest first.
-    private var messages: [Message] = []
+    private(set) var messages: [RunMessage] = []
     /// In the order in which they began to wait.
     private var waits: [(position: UInt32, kind: HistoryEventKind, name: String)] = []
     /// Updates that the function has and has not answered, by the place that waited for them.
     private var openUpdates: [UInt32: String] = [:]
 
     /// The place that gets the message. Nil: nobody waits for it, and it is kept.
-    mutating func receive(_ message: Message) -> UInt32? {
+    mutating func receive(_ message: RunMessage) -> UInt32? {
         guard let wait = firstWait(for: message.kind, message.name) else {
             messages.append(message)
             return nil
@@ -46,7 +46,7 @@ struct RunInbox {
         return message.value
     }
 
-    private mutating func didTake(_ message: Message, at position: UInt32) {
+    private mutating func didTake(_ message: RunMessage, at position: UInt32) {
         if message.kind == .update { openUpdates[position] = message.updateID }
     }
 

@@ -14,6 +14,10 @@ public enum HistoryEventKind: UInt8, Sendable, CaseIterable, CustomStringConvert
     case update = 7
     /// To an update.
     case answer = 8
+    /// Of a child whose end the function does not wait for.
+    case childStart = 9
+    /// To another workflow.
+    case sentSignal = 10
 
     public init(_ kind: CheckpointKind) {
         switch kind {
@@ -38,6 +42,8 @@ public enum HistoryEventKind: UInt8, Sendable, CaseIterable, CustomStringConvert
         case .child: "child"
         case .update: "update"
         case .answer: "answer"
+        case .childStart: "child_start"
+        case .sentSignal: "sent_signal"
         }
     }
 }
@@ -214,7 +220,7 @@ extension WorkflowRun {
             records[place].isPending = false
         case .answer: record.answeredPosition.map { inbox.didAnswer(at: $0) }
         case .variable: if record.key == Self.progressKey { progressPosition = record.position }
-        case .step, .sideEffect, .timer, .activity, .child: break
+        case .step, .sideEffect, .timer, .activity, .child, .childStart, .sentSignal: break
         }
     }
 
@@ -223,7 +229,7 @@ extension WorkflowRun {
     package func receive(
         _ name: String, _ value: Payload, updateID: String? = nil, index: LogIndex, timeMilliseconds: Int64
     ) -> UInt32? {
-        let message = RunInbox.Message(
+        let message = RunMessage(
             kind: updateID == nil ? .signal : .update, name: name, value: value, updateID: updateID ?? "")
         guard let position = inbox.receive(message) else {
             byteCount += message.byteCount
@@ -231,6 +237,18 @@ extension WorkflowRun {
         }
         complete(position, value, index: index, timeMilliseconds: timeMilliseconds)
         return position
+    }
+
+    /// What others have sent and the code has not received, oldest first within each name.
+    /// - Parameter positions: waits that the code has given up. The cluster may have given them a message all the same.
+    package func unreadMessages(at positions: [UInt32]) -> [RunMessage] {
+        let waits = Set(positions).compactMap { record(at: $0) }.filter(\.kind.isMessage)
+        return waits.ordered { ($0.index, $0.position) < ($1.index, $1.position) }.compactMap { wait in
+            wait.value.map {
+                RunMessage(
+                    kind: wait.kind, name: wait.key, value: $0, updateID: inbox.openUpdate(at: wait.position) ?? "")
+            }
+        } + inbox.messages
     }
 
     package func waits(forUpdate name: String) -> Bool { inbox.firstWait(for: .update, name) != nil }

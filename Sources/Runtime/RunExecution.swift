@@ -55,7 +55,7 @@ final class RunExecution {
     let limits: WorkflowLimits
     private(set) var state = State.running
     private var task: Task<Void, Never>?
-    private var nextPosition: UInt32 = 0
+    var nextPosition: UInt32 = 0
     /// Behind the last record at the start: an earlier execution has come so far.
     private let replayEnd: UInt32
     /// Below `firstDelayID`: the position whose record is waited for.
@@ -63,8 +63,8 @@ final class RunExecution {
     private var nextDelayID = RunExecution.firstDelayID
     private var deliveries = ChunkedSortedSet<Delivery>()
     /// Retries of proposals that wait for their time.
-    private var retries: [UInt64: any ScheduledTimer] = [:]
-    private var nextRetryID: UInt64 = 0
+    var retries: [UInt64: any ScheduledTimer] = [:]
+    var nextRetryID: UInt64 = 0
 
     /// Bodies of steps that have begun and not ended.
     var openBodyCount = 0
@@ -73,6 +73,16 @@ final class RunExecution {
     /// Calls that wait for what the cluster brings: a time, a signal, the end of what others do.
     var openWaits: Set<UInt32> = []
     var messageWaits = MessageWaits()
+    /// Of the values that the function has received, as they are stored.
+    private(set) var deliveredByteCount = 0
+    /// The newest entry whose record the function has received.
+    private(set) var deliveredIndex: LogIndex = 0
+    /// An earlier execution may have had other code, and have received the records up to this entry. Nil: there was none.
+    let executedIndex: LogIndex?
+    var patches = Patches()
+    /// The position of the patch marker that is being proposed.
+    var unrecordedMarker: UInt32?
+    let codec: (any PayloadCodec)?
 
     private static let firstDelayID: WaitID = 1 << 32
     /// Stands in the deliveries for the request to end.
@@ -81,8 +91,10 @@ final class RunExecution {
     private(set) var isCancelled = false
     private let errors: TypedErrors?
 
-    init(run: WorkflowRun, runtime: WorkflowRuntime, errors: TypedErrors?) {
+    init(run: WorkflowRun, runtime: WorkflowRuntime, errors: TypedErrors?, executedIndex: LogIndex?) {
         self.run = run
+        self.executedIndex = executedIndex
+        codec = runtime.codec
         self.errors = errors
         self.runtime = runtime
         limits = runtime.limits
@@ -96,11 +108,12 @@ final class RunExecution {
         executor.execution = self
         let context = WorkflowContext(self)
         let execution = LoopBound(self, to: executor.scheduler.loop)
-        let (input, trace) = (run.input, run.trace)
+        let (input, trace) = (decoded(run.input, of: "the input"), run.trace)
         let body = definition.body
         task = Task(executorPreference: executor) {
             let outcome: Result<Payload, any Error>
             do {
+                guard let input else { throw CancellationError() }
                 outcome = .success(
                     try await TraceContext.$current.withValue(trace) { try await body(context, input) })
             } catch {
@@ -156,6 +169,11 @@ final class RunExecution {
             throw CancellationError()
         }
         if let record = run.record(at: position), record.kind != kind || !record.key.isExactly(key) {
+            if record.patch?.isDeprecated == true {
+                nextPosition = position
+                skipDeprecatedPatches()
+                return try claim(kind, key)
+            }
             stall(
                 "determinism violation at position \(position): the history holds the \(record.kind) "
                     + "\"\(record.key)\", the code asks for the \(kind) \"\(key)\"")
@@ -225,17 +243,6 @@ final class RunExecution {
         continuation.resume()
     }
 
-    /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
-    func propose(_ command: Command, at position: UInt32) {
-        propose(command) { execution, result in
-            if execution.isRecorded(position) {
-                execution.recordEvent(at: position)
-                return .settled
-            }
-            return execution.judge(result)
-        }
-    }
-
     /// Stops here until a human has looked: the code cannot continue from what is recorded.
     func stall(_ reason: String) {
         guard isRunning else { return }
@@ -250,6 +257,7 @@ final class RunExecution {
 
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
+        if position == unrecordedMarker { return didRecordMarker() }
         guard waits[WaitID(position)] != nil || messageWaits.abandoned.contains(position),
             let record = run.record(at: position), !record.isPending
         else { return }
@@ -267,10 +275,20 @@ final class RunExecution {
                 for position in openWaits.ordered() { cancel(WaitID(position)) }
                 return true
             }
-            guard let record = run.record(at: next.position),
+            guard var record = run.record(at: next.position),
                 let receiver = record.kind.isMessage ? messageWaits.receiver(of: record) : record.position,
                 case .record(let continuation) = waits.removeValue(forKey: WaitID(receiver))
             else { continue }
+            deliveredIndex = max(deliveredIndex, next.index)
+            deliveredByteCount += record.value?.data.count ?? 0
+            if codec != nil, let stored = record.value {
+                record.value = decoded(
+                    stored, of: "the \(record.kind) \"\(record.key)\" at position \(record.position)")
+                guard record.value != nil else {
+                    continuation.resume(throwing: CancellationError())
+                    return true
+                }
+            }
             continuation.resume(returning: record)
             return true
         }
@@ -284,7 +302,9 @@ final class RunExecution {
     }
 
     /// What is recorded and the function has not asked for, although it waits.
-    var missed: HistoryEvent? { run.records.last.flatMap { $0.position >= nextPosition ? $0 : nil } }
+    var missed: HistoryEvent? {
+        run.records.last { $0.patch?.isDeprecated != true }.flatMap { $0.position >= nextPosition ? $0 : nil }
+    }
 
     /// True when nothing happens until time passes, or others bring something.
     var isAtRest: Bool {
@@ -332,12 +352,7 @@ final class RunExecution {
     private func returned(_ outcome: Result<Payload, any Error>) {
         executor.execution = nil
         runtime.taskEnded()
-        guard isRunning else { return }
-        if let record = missed {
-            return stall(
-                "determinism violation at position \(record.position): the history holds the \(record.kind) "
-                    + "\"\(record.key)\", the code ends before it")
-        }
+        guard mayEnd() else { return }
         switch outcome {
         case .success(let payload):
             let byteCountMax = limits.payloadByteCountMax
@@ -353,6 +368,24 @@ final class RunExecution {
         }
     }
 
+    /// Ends the run, whatever its function does from here on, and has the next one begin.
+    func continueAsNew(_ type: String, version: UInt32, _ input: Payload) {
+        guard mayEnd() else { return }
+        let next = NextRun(type: type, version: version, input: input, unreadPositions: messageWaits.unreadPositions)
+        conclude(.completed, nil, failure: "", next: next)
+        cancelTasks()
+    }
+
+    /// False when the execution is over already, or stalls because the history continues.
+    private func mayEnd() -> Bool {
+        if let record = missed {
+            stall(
+                "determinism violation at position \(record.position): the history holds the \(record.kind) "
+                    + "\"\(record.key)\", the code ends before it")
+        }
+        return isRunning
+    }
+
     /// The error itself, for those who know its type.
     func typed(_ error: any Error) -> Payload? {
         guard let payload = errors?.encode(error) else { return nil }
@@ -363,94 +396,17 @@ final class RunExecution {
     func error(in payload: Payload?) -> (any Error)? { payload.flatMap { errors?.decode($0) } }
 
     /// Ends the run as failed whatever its function makes of it.
-    private func fail(_ message: String) {
+    func fail(_ message: String) {
         guard isRunning else { return }
         conclude(.failed, nil, failure: runtime.bounded(message))
         cancelTasks()
     }
 
-    private func conclude(_ status: WorkflowStatus, _ result: Payload?, failure: String) {
+    private func conclude(_ status: WorkflowStatus, _ result: Payload?, failure: String, next: NextRun? = nil) {
+        let end = Command.End(run: id, epoch: epoch, status: status, result: result, failure: failure, next: next)
+        guard let command = encoded(.end(end)) else { return }
         state = .concluding
-        let end = Command.End(run: id, epoch: epoch, status: status, result: result, failure: failure)
-        propose(.end(end)) { $0.judge($1) }
-    }
-
-    // MARK: - Proposals
-
-    private enum Verdict {
-        case settled
-        case again
-    }
-
-    private func propose(
-        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
-    ) {
-        runtime.propose(command) { [self] outcome in
-            guard state != .stopped else { return }
-            if case .applied(let result) = outcome, settle(self, result) == .settled { return }
-            retry(after: runtime.proposalBackoff(failures: failures)) { execution in
-                // A copy whose fate was unknown may have been applied in the meantime.
-                if let position = command.recordedPosition, execution.isRecorded(position) {
-                    return execution.recordEvent(at: position)
-                }
-                execution.propose(command, failures: failures + 1, settle)
-            }
-        }
-    }
-
-    private func retry(after delay: Nanoseconds, _ action: @escaping (RunExecution) -> Void) {
-        let retry = nextRetryID
-        nextRetryID += 1
-        retries[retry] = runtime.clock.schedule(after: delay) { [weak self] in
-            guard let self, retries.removeValue(forKey: retry) != nil else { return }
-            action(self)
-        }
-    }
-
-    private func judge(_ result: CommandResult) -> Verdict {
-        switch result {
-        case .refused(let refusal): judge(refusal)
-        // Applied before, says the machine; if it was, the effect of it has been or will be seen.
-        case .duplicate: .again
-        case .started, .ended, .recorded, .alreadyRecorded, .timerStarted, .timerFired, .ownerChanged, .stalled,
-            .variable, .swapped, .deleted:
-            .settled
-        }
-    }
-
-    private func judge(_ refusal: CommandRejection) -> Verdict {
-        switch refusal {
-        case .staleEpoch, .runEnded, .unknownRun, .runStalled:
-            runtime.lost(self)
-            return .settled
-        case .superseded, .limitExceeded(.stateByteCount, _, _), .limitExceeded(.runningCount, _, _):
-            return .again
-        case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .unknownTimer, .timerNotDue:
-            guard isRunning else {
-                runtime.log(id, "cannot conclude: \(refusal)")
-                runtime.lost(self)
-                return .settled
-            }
-            if case .positionConflict = refusal {
-                stall("determinism violation: \(refusal)")
-            } else {
-                fail("\(refusal)")
-            }
-            return .settled
-        }
-    }
-}
-
-extension Command {
-    /// The place in the run's history that the command would fill.
-    fileprivate var recordedPosition: UInt32? {
-        switch self {
-        case .checkpoint(let checkpoint): checkpoint.position
-        case .timerStart(let timer): timer.position
-        case .signalWait(let wait): wait.position
-        case .delegation(let delegation): delegation.position
-        default: nil
-        }
+        propose(command) { $0.judge($1) }
     }
 }
 

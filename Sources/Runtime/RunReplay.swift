@@ -65,7 +65,9 @@ package final class RunReplay: FunctionRuns {
         case .end(let end):
             // One that was ended from outside says nothing of the code.
             let isOfCode = [.completed, .failed, .cancelled].contains(recordedStatus)
-            guard isOfCode, recordedStatus != end.status else { return self.end(.same) }
+            // The cluster ends a run as cancelled that continues as new after a request to cancel.
+            let isOvertaken = end.next != nil && recordedStatus == .cancelled
+            guard isOfCode, recordedStatus != end.status, !isOvertaken else { return self.end(.same) }
             self.end(
                 .diverges(
                     "the run was \(recordedStatus), and the code ends it as \(end.status)"

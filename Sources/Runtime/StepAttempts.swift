@@ -56,7 +56,7 @@ extension Duration {
     }
 
     /// Rounded up; 0 when negative.
-    var milliseconds: UInt64 {
+    package var milliseconds: UInt64 {
         guard self > .zero else { return 0 }
         let (seconds, attoseconds) = components
         let (whole, isOverflow) = UInt64(seconds).multipliedReportingOverflow(by: 1000)

@@ -15,7 +15,7 @@ import RaftoralModel
 ///
 /// What it needs is handed to its initializer. `run` has to take the same way whenever it is replayed: everything that could differ
 /// belongs into steps of the context.
-public protocol Workflow: Sendable {
+public protocol Workflow: Sendable, _IntegerVersion {
     associatedtype Input: Codable & Sendable
     associatedtype Output: Codable & Sendable
     /// Errors of `run` and its steps that callers tell apart. They arrive as they were thrown, and a step that throws one is not tried
@@ -40,7 +40,18 @@ extension Workflow {
     public typealias Update<Input: Codable & Sendable, Output: Codable & Sendable> = UpdateDefinition<Input, Output>
 
     public static var workflowType: String { "\(Self.self)" }
-    public static var version: UInt32 { 1 }
+    public static var version: UInt32 { UInt32(clamping: integerVersion) }
+}
+
+/// Makes `static let version = 2` set the version of a `Workflow`, although Swift gives it the type `Int`.
+// swift-format-ignore: TypeNamesShouldBeCapitalized
+public protocol _IntegerVersion {
+    static var version: Int { get }
+}
+
+extension _IntegerVersion {
+    @_disfavoredOverload public static var version: Int { 1 }
+    fileprivate static var integerVersion: Int { version }
 }
 
 /// The context of a workflow that is a type. The bodies of its steps run on other threads than the event loop, so that they may block,

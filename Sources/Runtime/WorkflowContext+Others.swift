@@ -1,7 +1,17 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralModel
 
-// What a run gets from others: signals, and the results of activities and children.
+/// What becomes of a child that still runs when the run of its parent ends, or continues as new.
+public enum ParentEndPolicy: Sendable {
+    /// The child continues.
+    case abandon
+    /// The child is asked to end, and may undo what it has done.
+    case cancel
+    case terminate
+}
+
+// What a run has to do with others: signals, activities and children.
 extension WorkflowContext {
     // MARK: - Signals
 
@@ -28,6 +38,24 @@ extension WorkflowContext {
                     durationMilliseconds: durationMilliseconds))
         }
         return try record.value.map { try read($0, "signal", signal.name) }
+    }
+
+    /// Sends a signal to the running workflow of an id in the same namespace, exactly once. Returns when that workflow has it.
+    ///
+    /// Throws `StepFailed` when no other workflow with this id is running.
+    @concurrent
+    public func send<Value>(_ signal: WorkflowSignal<Value>, _ value: Value, to workflowID: String) async throws {
+        // Texts of the log end there, and the signal would go to another workflow.
+        guard !workflowID.utf8.contains(0) else { throw WorkflowFailure("a workflow id has a NUL character in it") }
+        let payload = try JSON.encode(value)
+        let record = try await awaited(.sentSignal, signal.name) { run, epoch, position in
+            .delegation(
+                .init(
+                    run: run, epoch: epoch, position: position, key: signal.name, workflowID: workflowID,
+                    input: payload,
+                    isSignal: true))
+        }
+        let _: Nothing = try result(of: record, nil)
     }
 
     // MARK: - Activities
@@ -70,7 +98,27 @@ extension WorkflowContext {
     @concurrent
     public func child<C: Workflow>(_ workflow: C.Type, _ input: C.Input, id: String) async throws -> C.Output {
         try await child(
-            C.workflowType, version: C.version, on: "raftoral/functions", input, id: id, TypedErrors(C.Failure.self))
+            C.workflowType, version: C.version, on: Self.swiftQueue, input, id: id, TypedErrors(C.Failure.self))
+    }
+
+    /// Starts a workflow as a child of this one, exactly once, and returns when it has started.
+    ///
+    /// Throws `StepFailed` when a workflow with this id is running already.
+    @concurrent
+    public func startChild<C: Workflow>(
+        _ workflow: C.Type, _ input: C.Input, id: String, onParentEnd policy: ParentEndPolicy = .abandon
+    ) async throws {
+        let _: Nothing = try await child(
+            C.workflowType, version: C.version, on: Self.swiftQueue, input, id: id, nil, ParentEnd(policy))
+    }
+
+    /// As `startChild(_:_:id:onParentEnd:)`, for a workflow that SDK workers execute.
+    @concurrent
+    public func startChild(
+        _ type: String, on queue: String, _ input: some Encodable & Sendable, id: String,
+        onParentEnd policy: ParentEndPolicy = .abandon
+    ) async throws {
+        let _: Nothing = try await child(type, version: 0, on: queue, input, id: id, nil, ParentEnd(policy))
     }
 
     /// As `child(_:_:id:)`, for a workflow that SDK workers execute.
@@ -98,16 +146,19 @@ extension WorkflowContext {
         }
     }
 
+    private static let swiftQueue = "raftoral/functions"
+
+    /// - Parameter parentEnd: unless it is unspecified, the call waits only for the start.
     private func child<Output: Decodable & Sendable>(
         _ type: String, version: UInt32, on queue: String, _ input: some Encodable & Sendable, id: String,
-        _ errors: TypedErrors?
+        _ errors: TypedErrors?, _ parentEnd: ParentEnd = .unspecified
     ) async throws -> Output {
         let payload = try JSON.encode(input)
-        let record = try await awaited(.child, id) { run, epoch, position in
+        let record = try await awaited(parentEnd == .unspecified ? .child : .childStart, id) { run, epoch, position in
             .delegation(
                 .init(
                     run: run, epoch: epoch, position: position, key: id, workflowID: id, type: type, version: version,
-                    taskQueue: queue, input: payload))
+                    taskQueue: queue, input: payload, parentEnd: parentEnd))
         }
         return try result(of: record, errors)
     }
@@ -126,6 +177,16 @@ extension WorkflowContext {
     func read<Value: Decodable>(_ payload: Payload, _ kind: String, _ name: String) throws -> Value {
         do { return try JSON.decode(Value.self, payload) } catch {
             throw WorkflowFailure("the value of the \(kind) \"\(name)\" does not fit: \(JSON.explain(error))")
+        }
+    }
+}
+
+extension ParentEnd {
+    fileprivate init(_ policy: ParentEndPolicy) {
+        switch policy {
+        case .abandon: self = .abandon
+        case .cancel: self = .cancel
+        case .terminate: self = .terminate
         }
     }
 }

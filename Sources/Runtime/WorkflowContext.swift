@@ -211,6 +211,9 @@ public class WorkflowContext: @unchecked Sendable {
         withUnsafeCurrentTask { task in task?.unownedTaskExecutor == run.asUnownedTaskExecutor() }
     }
 
+    /// False in a task of the run while it executes on an actor with its own thread.
+    var isOnLoop: Bool { run.scheduler.loop.isIsolatingCurrentContext() != false }
+
     /// What is undone is not cancelled.
     private func isCancelled(_ execution: RunExecution) -> Bool { execution.isCancelled && !WorkflowSaga.isUndoing }
 
@@ -238,6 +241,7 @@ public class WorkflowContext: @unchecked Sendable {
         let execution = try enter(HistoryEventKind(kind), key)
         let position = try execution.claim(HistoryEventKind(kind), key)
         if !execution.isRecorded(position) {
+            if execution.unrecordedMarker != nil { try await execution.waitForMarkers() }
             let outcome = try await produce(execution, position)
             guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
             let checkpoint = Command.Checkpoint(

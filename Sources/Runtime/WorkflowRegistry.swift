@@ -12,6 +12,9 @@ struct WorkflowDefinition: Sendable {
 public struct WorkflowRegistry: Sendable {
     private var definitions: [String: [UInt32: WorkflowDefinition]] = [:]
 
+    /// Transforms all values that the workflows receive and record. Nil: they are stored as JSON.
+    public var codec: (any PayloadCodec)?
+
     public init() {}
 
     /// Registers an async function as a workflow. Input and output travel as JSON. Registering the same type and

@@ -37,6 +37,8 @@ public final class WorkflowRuntime {
     private var resting = ChunkedSortedSet<RunID>()
     /// Runs whose place went to another run while they only wait.
     private var parked = ChunkedSortedSet<RunID>()
+    /// For runs that will execute here: what is known about `RunExecution.executedIndex`. 0: their history has all that was done.
+    private var executedIndexes: [RunID: LogIndex] = [:]
     private var isFetching = false
 
     /// Hears of what only this node can tell: why a run does not advance here.
@@ -78,14 +80,21 @@ public final class WorkflowRuntime {
     /// The machine refuses what is above its own, once it has any.
     var limits: WorkflowLimits { runs.replicatedLimits ?? ownLimits }
 
+    var codec: (any PayloadCodec)? { registry.codec }
+
+    /// The node takes the run over from an earlier incarnation, which has applied no entry after `index`.
+    package func willClaim(_ run: RunID, executedThrough index: LogIndex) { executedIndexes[run] = index }
+
     /// What the machine's effects ask of this node. Effects of entries that were applied before this life of the
     /// node owned the run ask nothing.
     public func handle(_ effects: [Effect]) {
         guard !isStopped else { return }
         for effect in effects {
             switch effect {
-            case .execute(let run), .ended(let run), .ownerChanged(let run, _, _), .stalled(let run),
-                .forgotten(let run):
+            case .execute(let run), .ended(let run), .stalled(let run), .forgotten(let run): reconcile(run)
+            case .ownerChanged(let run, let oldOwner, let oldIncarnation):
+                parked.remove(run)
+                if oldOwner != node || oldIncarnation == incarnation { executedIndexes[run] = nil }
                 reconcile(run)
             case .checkpointRecorded(let run, let position): executions[run]?.recordEvent(at: position)
             case .completed(let run, let position):
@@ -136,6 +145,7 @@ public final class WorkflowRuntime {
         queued.removeAll()
         unregistered.removeAll()
         parked = ChunkedSortedSet()
+        executedIndexes.removeAll()
     }
 
     /// True when no run does anything until time passes, or others bring something.
@@ -169,6 +179,11 @@ public final class WorkflowRuntime {
             drop(id)
         }
         unregistered.remove(id)
+        if run == nil {
+            executedIndexes[id] = nil
+        } else if parked.contains(id) {
+            executedIndexes[id] = 0
+        }
         parked.remove(id)
         if run != nil { enqueue(id) }
     }
@@ -195,7 +210,8 @@ public final class WorkflowRuntime {
                 if let reason = waitingReason(of: id) { log(id, reason) }
                 continue
             }
-            let execution = RunExecution(run: run, runtime: self, errors: definition.errors)
+            let execution = RunExecution(
+                run: run, runtime: self, errors: definition.errors, executedIndex: takeExecutedIndex(of: run))
             executions[id] = execution
             taskCount += 1
             execution.start(definition)
@@ -203,6 +219,13 @@ public final class WorkflowRuntime {
         let wasFull = isFull
         isFull = !queue.isEmpty
         if isFull, !wasFull { onFull?() }
+    }
+
+    private func takeExecutedIndex(of run: WorkflowRun) -> LogIndex? {
+        let known = executedIndexes.removeValue(forKey: run.id)
+        // Other code comes only with another owner or incarnation.
+        guard run.epoch > 1, known != 0 else { return nil }
+        return known ?? run.records.reduce(run.cancelIndex) { max($0, $1.index) }
     }
 
     private func drop(_ id: RunID) {

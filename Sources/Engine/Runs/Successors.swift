@@ -5,13 +5,15 @@ import RaftoralTemporalMessages
 ///
 /// An object: each change of a run asks whether there is one, and states are large.
 final class Successor {
-    let state: ExecutionState
+    var state: ExecutionState
     let input: [UInt8]
     let header: [UInt8]
     /// What event 1 tells of the run before.
     let former: String
     let initiator: Temporal.ContinueAsNewInitiator
     let failure: [UInt8]
+    /// That the Swift run before it has not read.
+    var signals: [Temporal.WorkflowExecutionSignaledEventAttributes] = []
 
     init(
         state: ExecutionState, input: [UInt8], header: [UInt8], former: String,
@@ -45,6 +47,7 @@ extension ExecutionMachine {
             if !start.lastCompletionResult.isEmpty, isTooLarge { start.lastCompletionResult = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
             if successor.initiator != .cronSchedule { run.inheritSlot(of: former) }
+            for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }
             run.scheduleWorkflowTask(&change)
             return .done
         }

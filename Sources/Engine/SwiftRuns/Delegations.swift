@@ -3,23 +3,31 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// What functions inside nodes have others do: activities of SDK workers, and children.
+// What functions inside nodes have others do: activities of SDK workers, children, and the delivery of signals.
 extension ExecutionMachine {
     func begin(
-        _ delegation: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
+        _ asked: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
+        var delegation = asked
+        if !rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
         let record = HistoryEvent(
-            position: delegation.position, kind: delegation.workflowID.isEmpty ? .activity : .child,
+            position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
             timeMilliseconds: change.now, fireAtMilliseconds: 0, isPending: true)
         if try function.known(record) != nil { return .alreadyRecorded }
-        if delegation.taskQueue.isEmpty { throw .invalid("the task queue of \"\(delegation.key)\" is empty") }
+        if delegation.isSignal {
+            let limits = change.limits
+            try limits.require(
+                .identifierByteCount, delegation.workflowID.utf8.count, max: limits.identifierByteCountMax)
+        } else if delegation.taskQueue.isEmpty {
+            throw .invalid("the task queue of \"\(delegation.key)\" is empty")
+        }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         try change.limits.require(payload: delegation.input)
         if record.kind == .child, !rules.readsStore {
             try change.limits.require(.runningCount, runningCount + 1, max: change.limits.runningCountMax)
         }
-        let command = Temporal.Command(delegation, named: record.eventID)
+        let command = Temporal.Command(delegation, named: record.delegationID)
         if let problem = run.problem(in: [command], change) { throw .invalid(problem.reason) }
         update(run, &change) { run, change in
             var outcome = CommandOutcome()
@@ -37,18 +45,42 @@ extension ExecutionMachine {
     }
 }
 
+extension Command.Delegation {
+    fileprivate var kind: HistoryEventKind {
+        if isSignal { return .sentSignal }
+        return workflowID.isEmpty ? .activity : parentEnd == .unspecified ? .child : .childStart
+    }
+
+    fileprivate var parentClosePolicy: Temporal.ParentClosePolicy {
+        switch parentEnd {
+        case .abandon: .abandon
+        case .cancel: .requestCancel
+        case .terminate, .unspecified, .unrecognized: .unspecified
+        }
+    }
+}
+
 extension Temporal.Command {
     /// - Parameter id: by which the events of the activity or child are found again.
     fileprivate init(_ delegation: Command.Delegation, named id: String) {
         let queue = Temporal.TaskQueue(name: delegation.taskQueue, kind: .normal)
         let input = delegation.input?.list ?? []
+        if delegation.isSignal {
+            self.init(
+                commandType: .signalExternalWorkflowExecution,
+                attributes: .signalExternalWorkflowExecutionCommandAttributes(
+                    .init(
+                        execution: .init(workflowID: delegation.workflowID), signalName: delegation.key, input: input,
+                        control: id)))
+            return
+        }
         guard delegation.workflowID.isEmpty else {
             self.init(
                 commandType: .startChildWorkflowExecution,
                 attributes: .startChildWorkflowExecutionCommandAttributes(
                     .init(
                         workflowID: delegation.workflowID, workflowType: .init(name: delegation.type), taskQueue: queue,
-                        input: input, control: id)))
+                        input: input, parentClosePolicy: delegation.parentClosePolicy, control: id)))
             return
         }
         func duration(_ milliseconds: UInt64) -> Temporal.Duration {
@@ -75,9 +107,19 @@ extension Execution {
     func position(of end: DelegationEnd) -> UInt32? {
         switch history.event(end.startEventID)?.attributes {
         case .activityTaskScheduledEventAttributes(let activity): HistoryEvent.position(of: activity.activityID)
-        case .startChildWorkflowExecutionInitiatedEventAttributes(let child): HistoryEvent.position(of: child.control)
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
+            HistoryEvent.position(of: HistoryEvent.childStartID(in: child.control) ?? child.control)
         default: nil
         }
+    }
+
+    /// The function's place that waits for the start of this child. Nil: it waits for the end.
+    func position(ofUnawaitedChild initiatedEventID: Int64) -> UInt32? {
+        guard
+            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? =
+                history.event(initiatedEventID)?.attributes
+        else { return nil }
+        return HistoryEvent.childStartID(in: child.control).flatMap(HistoryEvent.position(of:))
     }
 }
 

@@ -4,8 +4,8 @@ import RaftoralTemporalMessages
 
 // What functions inside nodes have recorded, as events of the public contract. A step, a side effect, a value of a variable, a wait
 // for a signal or an update and the answer to an update are markers, named `KIND/KEY`. A durable wait is a timer, named
-// `POSITION-EPOCH/KEY`, as activities and children of functions are; the timer of a wait for a signal or an update has `within/` before
-// that. An event's task id is the log entry that brought it.
+// `POSITION-EPOCH/KEY`, as the activities, children and sent signals of functions are. The timer of a wait for a signal or an update has
+// `within/` before that, and a child that is not awaited has `start/`. An event's task id is the log entry that brought it.
 
 extension Payload {
     /// `temporal.api.common.v1.Payloads` with this one alone.
@@ -31,9 +31,13 @@ extension Payload {
     /// The first one; nil when there is none.
     package init?(list: [UInt8]) {
         guard let first = (try? Temporal.Payloads(decoding: list))?.payloads.first else { return nil }
-        let encoding = String(decoding: first.metadata["encoding"] ?? [], as: UTF8.self)
+        self.init(first)
+    }
+
+    init(_ payload: Temporal.Payload) {
+        let encoding = String(decoding: payload.metadata["encoding"] ?? [], as: UTF8.self)
         // As SDKs write that there is no value.
-        self = encoding == "binary/null" ? .null : Payload(encoding: encoding, data: first.data)
+        self = encoding == "binary/null" ? .null : Payload(encoding: encoding, data: payload.data)
     }
 }
 
@@ -127,7 +131,10 @@ extension HistoryEvent {
         case .activityTaskScheduledEventAttributes(let activity):
             self.init(.activity, named: activity.activityID, index, time)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
-            self.init(.child, named: child.control, index, time)
+            let start = Self.childStartID(in: child.control)
+            self.init(start == nil ? .child : .childStart, named: start ?? child.control, index, time)
+        case .signalExternalWorkflowExecutionInitiatedEventAttributes(let signal):
+            self.init(.sentSignal, named: signal.control, index, time)
         default: return nil
         }
     }
@@ -147,6 +154,16 @@ extension HistoryEvent {
 
     /// Names the timer of a wait for a signal.
     var waitTimerID: String { Self.waitPrefix + eventID }
+
+    private static let childStartPrefix = "start/"
+
+    /// Names an activity, a child or a sent signal.
+    var delegationID: String { kind == .childStart ? Self.childStartPrefix + eventID : eventID }
+
+    /// The `eventID` within the name of a child. Nil when the function awaits that child.
+    static func childStartID(in control: String) -> String? {
+        control.hasPrefix(childStartPrefix) ? String(control.dropFirst(childStartPrefix.count)) : nil
+    }
 
     /// Where in the function the timer, activity or child is. Nil when it is none of a function.
     static func position(of eventID: String) -> UInt32? {

@@ -52,11 +52,22 @@ extension Execution {
             run.isDue = state.firstTaskMilliseconds == 0
             function = run
         case .markerRecordedEventAttributes, .timerStartedEventAttributes, .activityTaskScheduledEventAttributes,
-            .startChildWorkflowExecutionInitiatedEventAttributes:
+            .startChildWorkflowExecutionInitiatedEventAttributes,
+            .signalExternalWorkflowExecutionInitiatedEventAttributes:
             if let record = HistoryEvent(event) { function?.insert(record) }
         case .timerFiredEventAttributes(let fired):
             guard let position = HistoryEvent.position(of: fired.timerID) else { return }
             complete(position, nil, "", index, time)
+        case .childWorkflowExecutionStartedEventAttributes(let child):
+            guard let position = position(ofUnawaitedChild: child.initiatedEventID) else { return }
+            complete(position, .null, "", index, time)
+        case .externalWorkflowExecutionSignaledEventAttributes(let sent):
+            guard let position = HistoryEvent.position(of: sent.control) else { return }
+            complete(position, .null, "", index, time)
+        case .signalExternalWorkflowExecutionFailedEventAttributes(let unsent):
+            guard let position = HistoryEvent.position(of: unsent.control) else { return }
+            let id = unsent.workflowExecution?.workflowID ?? ""
+            complete(position, nil, "no other workflow with the id '\(id)' is running", index, time)
         case .workflowExecutionSignaledEventAttributes(let signal):
             let value = Payload(list: signal.input) ?? .null
             let position = function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)

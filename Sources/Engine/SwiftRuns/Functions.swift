@@ -45,8 +45,10 @@ extension ExecutionMachine {
         case .end(let end):
             let (run, function) = try owned(end.run, end.epoch)
             try change.limits.check(end, of: function)
+            let next = rules.obeysAllFields && end.status == .completed ? end.next : nil
+            if let next { try change.limits.check(next) }
             update(run, &change) { run, change in
-                run.end(end, &change)
+                if let next { run.continueAsNew(next, &change) } else { run.end(end, &change) }
                 return .done
             }
             return .ended
@@ -85,6 +87,10 @@ extension ExecutionMachine {
         if scope.record.isDeprecated {
             throw .invalid("the namespace '\(scope.name)' is deprecated, and starts no workflow")
         }
+        if rules.obeysAllFields, let options = start.options {
+            let run = try begin(ExecutionCommand.Start(start, change), with: options, &change)
+            return .started(RunID(group: group, index: run), workflowID: start.workflowID)
+        }
         if let last = lookUp(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
         if let other = formerRuns?.runningRun(workflowID: start.workflowID) { throw .alreadyExists(other) }
         try limits.require(.runningCount, runningCount + 1, max: limits.runningCountMax)
@@ -94,15 +100,7 @@ extension ExecutionMachine {
                 .stateByteCount, usedByteCount + WorkflowRun.byteCount(of: start), max: limits.stateByteCountMax / 8 * 7
             )
         }
-        let command = ExecutionCommand.Start(
-            runID: change.makeRunID(start.workflowID),
-            request: Temporal.StartWorkflowExecutionRequest(
-                workflowID: start.workflowID, workflowType: Temporal.WorkflowType(name: start.type),
-                taskQueue: Temporal.TaskQueue(name: Execution.functionQueue, kind: .normal), input: start.input.list,
-                identity: "node \(start.owner)", requestID: start.requestID),
-            function: FunctionState(
-                version: start.version, owner: start.owner, ownerIncarnation: start.ownerIncarnation, epoch: 1,
-                trace: start.trace?.description ?? ""))
+        let command = ExecutionCommand.Start(start, change)
         do throws(ExecutionRejection) { _ = try begin(command, &change) } catch {
             throw .invalid("the run cannot begin: \(error)")
         }
@@ -159,4 +157,18 @@ extension ExecutionMachine {
 
     /// The run has gone with its namespace.
     package func dropOwner(of id: RunID, _ node: NodeID) { owners.remove(id.index, of: node) }
+}
+
+extension ExecutionCommand.Start {
+    fileprivate init(_ start: Command.Start, _ change: borrowing Change) {
+        self.init(
+            runID: change.makeRunID(start.workflowID),
+            request: Temporal.StartWorkflowExecutionRequest(
+                workflowID: start.workflowID, workflowType: Temporal.WorkflowType(name: start.type),
+                taskQueue: Temporal.TaskQueue(name: Execution.functionQueue, kind: .normal), input: start.input.list,
+                identity: "node \(start.owner)", requestID: start.requestID),
+            function: FunctionState(
+                version: start.version, owner: start.owner, ownerIncarnation: start.ownerIncarnation, epoch: 1,
+                trace: start.trace?.description ?? ""))
+    }
 }

@@ -20,6 +20,9 @@ final class RunOwnership {
     private var losses = OwnerLosses()
     /// Runs for which this node has proposed another owner.
     private var claimsInFlight: Set<RunID> = []
+    /// No earlier incarnation of this node has applied a later entry. Nil: not known yet.
+    private var lastIndexOfEarlierIncarnations: LogIndex?
+    private var isReadingLastIndex = false
 
     init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
         let (node, environment) = (group.node, group.node.environment)
@@ -30,6 +33,11 @@ final class RunOwnership {
             stepExecutor: environment.stepExecutor, clock: environment.workflowClock ?? node.clock,
             random: SeededRandom(seed: node.random.next()), limits: node.limits.workflow
         ) { command, completion in
+            // The runtime proposes it again until the cluster is upgraded.
+            if !machine.engine.rules.readsStore, let feature = command.featureOfLevel7 {
+                node.log(.warning, "a run waits until all nodes are upgraded", ["needs": "\(feature)"])
+                return completion(.failed(.overloaded("\(feature) needs protocol level \(Version.rulesLevel)")))
+            }
             group.propose(command) { result in
                 switch result {
                 case .success(let answer): completion(.applied(answer))
@@ -95,8 +103,18 @@ final class RunOwnership {
 
     func reconcile(now: Nanoseconds) {
         guard node.phase == .running, group.leader != .none, group.takesCommands else { return }
+        readLastIndexOfEarlierIncarnations()
         if !group.isRemoved { claimOwnRuns() }
         if group.isLeader { reassignRuns(now: now) }
+    }
+
+    private func readLastIndexOfEarlierIncarnations() {
+        guard node.incarnation > 1, lastIndexOfEarlierIncarnations == nil, !isReadingLastIndex else { return }
+        isReadingLastIndex = true
+        group.readBarrier { [self] result in
+            isReadingLastIndex = false
+            if case .success = result { lastIndexOfEarlierIncarnations = group.appliedIndex }
+        }
     }
 
     /// The new epoch makes the engine refuse whatever an earlier incarnation still has in flight.
@@ -106,7 +124,12 @@ final class RunOwnership {
             $0 != node.incarnation
         }
         withRuns(unclaimed, of: node.id) { [self] run in
-            if run.ownerIncarnation != node.incarnation { changeOwner(of: run, to: node.id) }
+            guard run.ownerIncarnation != node.incarnation else { return }
+            // Incarnation 0: the run comes from another node.
+            if run.ownerIncarnation != 0, let index = lastIndexOfEarlierIncarnations {
+                runtime.willClaim(run.id, executedThrough: index)
+            }
+            changeOwner(of: run, to: node.id)
         }
     }
 

@@ -6,7 +6,7 @@ extension CommandRejection {
     var status: GRPCStatus {
         let code: GRPCCode =
             switch self {
-            case .alreadyExists: .alreadyExists
+            case .alreadyExists, .alreadyEnded: .alreadyExists
             case .unknownRun, .unknownTimer: .notFound
             case .runEnded, .runStalled, .staleEpoch, .positionConflict, .timerNotDue: .failedPrecondition
             case .limitExceeded(let limit, _, _): limit.isOfTheRequest ? .invalidArgument : .resourceExhausted

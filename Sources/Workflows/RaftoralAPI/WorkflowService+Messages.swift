@@ -12,31 +12,39 @@ extension WorkflowService {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the signal's name is empty") }
         let texts = [request.name, request.requestID]
         guard accept(texts, request.value, call) else { return }
-        send(to: request.workflowID, request.runID, call, SignalWorkflowResponse()) { execution in
-            .signal(
-                .init(
-                    request: Temporal.SignalWorkflowExecutionRequest(
-                        workflowExecution: execution, signalName: request.name,
-                        input: (request.value ?? .null).list, identity: "raftoral", requestID: request.requestID)))
+        func send(to run: Execution) {
+            let signal = Temporal.SignalWorkflowExecutionRequest(
+                workflowExecution: run.execution, signalName: request.name, input: (request.value ?? .null).list,
+                identity: "raftoral", requestID: request.requestID)
+            propose(.signal(.init(request: signal)), to: run, call, again: send) {
+                call.respond(SignalWorkflowResponse())
+            }
         }
+        findCurrent(request.workflowID, request.runID, call, send)
     }
 
     func cancel(_ call: any ServiceCall, _ request: CancelWorkflowRequest) {
         guard accept([request.reason], nil, call) else { return }
-        send(to: request.workflowID, request.runID, call, CancelWorkflowResponse()) { execution in
-            .cancel(
-                .init(
-                    request: Temporal.RequestCancelWorkflowExecutionRequest(
-                        workflowExecution: execution, identity: "raftoral", reason: request.reason)))
+        findCurrent(request.workflowID, request.runID, call) { run in
+            var cancel = Temporal.RequestCancelWorkflowExecutionRequest(
+                workflowExecution: run.execution, identity: "raftoral", reason: request.reason)
+            // The run may continue as new before the command is applied.
+            if run.isFunction, run.isRunning { cancel.firstExecutionRunID = run.state.firstRunID }
+            workflows.execute(.cancel(.init(request: cancel)), in: namespace, for: call) { _ in CancelWorkflowResponse()
+            }
         }
     }
 
     func delete(_ call: any ServiceCall, _ request: DeleteWorkflowRequest) {
-        send(to: request.workflowID, request.runID, call, DeleteWorkflowResponse()) { .delete(.init(execution: $0)) }
+        find(request.workflowID, request.runID, call) { run in
+            workflows.execute(.delete(.init(execution: run.execution)), in: namespace, for: call) { _ in
+                DeleteWorkflowResponse()
+            }
+        }
     }
 
     func terminate(_ call: any ServiceCall, _ request: TerminateWorkflowRequest) {
-        find(request.workflowID, request.runID, call) { run in
+        findCurrent(request.workflowID, request.runID, call) { run in
             func respond(_ run: Execution) {
                 call.respond(TerminateWorkflowResponse(runID: run.id, status: run.state.status.workflowStatus))
             }
@@ -54,7 +62,7 @@ extension WorkflowService {
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in
-                    let goesOn = ended.isRunning || request.runID == nil && ended.nextRunID != nil
+                    let goesOn = ended.isRunning || ended.hasContinued || request.runID == nil && ended.nextRunID != nil
                     if !goesOn { respond(ended) } else if !call.isCancelled { terminate(call, request) }
                 }
             }
@@ -63,13 +71,17 @@ extension WorkflowService {
 
     func query(_ call: any ServiceCall, _ request: QueryWorkflowRequest) {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the query's name is empty") }
-        find(request.workflowID, request.runID, call) { run in
+        findCurrent(request.workflowID, request.runID, call) { run in
             guard let function = run.function else {
                 return call.fail(
                     .failedPrecondition,
                     "a worker executes workflow '\(run.request.workflowID)': ask it with 'temporal workflow query'")
             }
-            call.respond(QueryWorkflowResponse(value: function.published(request.name)))
+            let value = function.published(request.name)
+            // A run that continues another one may have had no time to publish yet.
+            findPrevious(of: run, if: value == nil, call) { previous, _ in
+                call.respond(QueryWorkflowResponse(value: value ?? previous?.function?.published(request.name)))
+            }
         }
     }
 
@@ -82,15 +94,12 @@ extension WorkflowService {
                 .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
         }
         guard accept(texts, request.input, call) else { return }
-        find(request.workflowID, request.runID, call) { run in
+        findCurrent(request.workflowID, request.runID, call) { run in
             let input = Temporal.Input(name: request.name, args: (request.input ?? .null).list)
-            let update = Temporal.UpdateWorkflowExecutionRequest(
-                workflowExecution: run.execution,
-                request: Temporal.Request(
-                    meta: Temporal.Meta(
-                        updateID: request.requestID.isEmpty ? node.makeRequestID() : request.requestID,
-                        identity: "raftoral"),
-                    input: input.encoded()))
+            let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
+            let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
+            guard !run.isFunction else { return send(asked, to: run, call) }
+            let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
             TemporalService(workflows: workflows, namespace: namespace).awaitOutcome(call, of: update) { outcome in
                 UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure)
             }
@@ -98,7 +107,7 @@ extension WorkflowService {
     }
 
     /// False: the call has failed.
-    private func accept(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
+    func accept(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
         let byteCount = texts.reduce(payload?.byteCount ?? 0) { $0 + $1.utf8.count }
         // Temporal's commands may be larger than this API allows.
         guard byteCount <= node.limits.node.commandByteCountMax else {
@@ -108,14 +117,5 @@ extension WorkflowService {
         // Only calls within the process can have a NUL. The log would not carry it, but this node's engine would get it.
         let hasNUL = texts.contains { $0.utf8.contains(0) }
         return call.accept(unless: hasNUL ? "a text of the request has a NUL character in it" : nil)
-    }
-
-    private func send(
-        to workflowID: String, _ runID: RunID?, _ call: any ServiceCall, _ answer: any WireMessage,
-        _ command: @escaping (Temporal.WorkflowExecution) -> ExecutionCommand
-    ) {
-        find(workflowID, runID, call) {
-            workflows.execute(command($0.execution), in: namespace, for: call) { _ in answer }
-        }
     }
 }

@@ -71,16 +71,29 @@ struct WorkflowService {
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
                     + registry.types.joined(separator: ", "))
         }
+        if let options = request.options, !accept(options, call) { return }
         let start = Command.Start(
             workflowID: request.workflowID.isEmpty ? "wf-" + node.makeRequestID() : request.workflowID,
             type: request.type,
             version: version, input: request.input ?? Payload(data: []), owner: node.id,
             ownerIncarnation: node.incarnation,
-            requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace)
+            requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
+            options: request.options)
         workflows.execute(.start(start), for: call) { result in
             guard case .started(let run, let workflowID) = result else { return nil }
             return StartWorkflowResponse(workflowID: workflowID, runID: run).encoded()
         }
+    }
+
+    /// False: the call has failed.
+    private func accept(_ options: RunOptions, _ call: any ServiceCall) -> Bool {
+        guard workflows.engine.rules.readsStore else {
+            call.fail(
+                .unavailable,
+                "a start has no options before all nodes of the cluster run version \(Version.text) or later")
+            return false
+        }
+        return accept([options.fairnessKey] + options.memo.keys + options.searchAttributes.keys, nil, call)
     }
 
     // MARK: - Result and progress
@@ -97,14 +110,10 @@ struct WorkflowService {
             }
         }
         // As in Temporal's SDKs, the result of a worker's run is that of the last run that continues or retries it.
-        if run.function == nil, let next = run.nextRunID, !call.isCancelled {
-            _ = node.clock.schedule(after: 0) {
-                runs.find(.workflow(id: run.request.workflowID, runID: next), in: namespace, for: call) {
-                    awaitResult(of: $0, call)
-                }
-            }
-            return
+        if run.function == nil, let next = run.nextRunID {
+            return find(next, beside: run, call) { awaitResult(of: $0, call) }
         }
+        if run.hasContinued { return follow(run, call) { awaitResult(of: $0, call) } }
         let end = run.outline
         call.respond(
             GetWorkflowResultResponse(
@@ -113,18 +122,29 @@ struct WorkflowService {
 
     /// Answers once the run has reported something that the caller does not know, or has ended.
     func progress(_ call: any ServiceCall, _ request: GetWorkflowProgressRequest) {
+        find(request.workflowID, request.runID, call) { awaitProgress(of: $0, after: request.afterLogIndex, call) }
+    }
+
+    private func awaitProgress(of named: Execution, after known: LogIndex, _ call: any ServiceCall) {
+        func hasNews(_ run: Execution) -> Bool { run.function?.progress.map { $0.index > known } == true }
         func answer(_ run: Execution, _: RunWaiters.Rejection?) -> Bool {
+            if run.hasContinued, !hasNews(run) {
+                awaitProgress(of: run, after: known, call)
+                return true
+            }
+            guard !run.isRunning || hasNews(run) else { return false }
             let report = run.function?.progress
-            guard !run.isRunning || report.map({ $0.index > request.afterLogIndex }) == true else { return false }
             call.respond(
                 GetWorkflowProgressResponse(
                     runID: run.id, progress: report?.value, logIndex: report?.index ?? 0,
-                    status: run.state.status.workflowStatus
-                ))
+                    status: run.hasContinued ? .running : run.state.status.workflowStatus))
             return true
         }
-        find(request.workflowID, request.runID, call) { run in
-            if !answer(run, nil) { runs.wait(for: run, followsChanges: true, call, answer: answer) }
+        follow(named, call) { run in
+            findPrevious(of: run, if: run.function?.progress == nil, call) { previous, run in
+                if let previous, hasNews(previous), answer(previous, nil) { return }
+                if !answer(run, nil) { runs.wait(for: run, followsChanges: true, call, answer: answer) }
+            }
         }
     }
 
@@ -149,7 +169,8 @@ extension WorkflowSummary {
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds,
             checkpointCount: UInt32(clamping: checkpointCount),
-            stalled: run.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "")
+            stalled: run.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
+            isContinued: state.status == .continuedAsNew)
     }
 }
 
@@ -161,7 +182,8 @@ extension Execution {
             input: whole?.input, result: whole?.result, failure: whole?.failure ?? "",
             checkpoints: function == nil ? pendingWork : whole?.records.map(CheckpointSummary.init) ?? [],
             trace: whole?.trace,
-            cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "")
+            cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "", memo: memo,
+            searchAttributes: searchAttributes)
     }
 
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.

@@ -1,0 +1,96 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+// A start of a Swift workflow with options follows the rules of a start through Temporal's API.
+extension ExecutionMachine {
+    /// Returns the run that the workflow id has now.
+    func begin(
+        _ plain: ExecutionCommand.Start, with options: RunOptions, _ change: inout Change
+    ) throws(CommandRejection) -> LogIndex {
+        var start = plain
+        try start.request.add(options)
+        let last = lookUp(workflowID: start.request.workflowID)?.id
+        let result: ExecutionResult
+        do throws(ExecutionRejection) { result = try apply(start, &change) } catch {
+            switch (error, last) {
+            case (.alreadyStarted, let last?): throw .alreadyExists(last)
+            case (.alreadyEnded, let last?): throw .alreadyEnded(last)
+            case (.exhausted, _):
+                throw .limitExceeded(.runningCount, value: runningCount + 1, max: change.limits.runningCountMax)
+            case (.invalid(let reason), _): throw .invalid(reason)
+            default: throw .invalid("the run cannot begin: \(error)")
+            }
+        }
+        guard case .started(let run, _, _, _) = result else { invariantBroken("a start names its run") }
+        return run
+    }
+}
+
+extension RunOptions {
+    /// The fairness key of a Swift workflow.
+    static let fairnessKeyByteCountMax = 64
+
+    fileprivate var priority: Temporal.Priority {
+        get throws(CommandRejection) {
+            guard priorityKey >= 0 else { throw .invalid("the priority key is negative: 1 is the most urgent one") }
+            guard fairnessKey.utf8.count <= Self.fairnessKeyByteCountMax else {
+                throw .invalid("the fairness key has more than \(Self.fairnessKeyByteCountMax) bytes")
+            }
+            guard fairnessWeight >= 0, fairnessWeight.isFinite else {
+                throw .invalid("the fairness weight is no positive number")
+            }
+            return .init(priorityKey: priorityKey, fairnessKey: fairnessKey, fairnessWeight: fairnessWeight)
+        }
+    }
+}
+
+extension Temporal.StartWorkflowExecutionRequest {
+    fileprivate mutating func add(_ options: RunOptions) throws(CommandRejection) {
+        func limit(_ milliseconds: UInt64) -> Temporal.Duration? {
+            .init(limit: Temporal.Duration(milliseconds: Int64(clamping: milliseconds)).milliseconds)
+        }
+        workflowExecutionTimeout = limit(options.timeoutMilliseconds)
+        workflowRunTimeout = limit(options.runTimeoutMilliseconds)
+        workflowStartDelay = limit(options.delayMilliseconds)
+        switch options.idReuse {
+        case .allow: workflowIDReusePolicy = .allowDuplicate
+        case .unlessCompleted: workflowIDReusePolicy = .allowDuplicateFailedOnly
+        case .reject: workflowIDReusePolicy = .rejectDuplicate
+        case .unrecognized(let number): throw .invalid("id_reuse has the unknown value \(number)")
+        }
+        switch options.idConflict {
+        case .fail: workflowIDConflictPolicy = .fail
+        case .useExisting: workflowIDConflictPolicy = .useExisting
+        case .terminateExisting: workflowIDConflictPolicy = .terminateExisting
+        case .unrecognized(let number): throw .invalid("id_conflict has the unknown value \(number)")
+        }
+        if !options.memo.isEmpty { memo = .init(fields: options.memo.mapValues { Temporal.Payload($0).encoded() }) }
+        if !options.searchAttributes.isEmpty {
+            searchAttributes = .init(indexedFields: options.searchAttributes.mapValues { Temporal.Payload($0) })
+        }
+        priority = try options.priority.encoded()
+        // The input has the limit of Swift workflows.
+        var checked = self
+        checked.input = []
+        if let reason = Validation.start(checked) { throw .invalid(reason) }
+    }
+}
+
+extension Execution {
+    /// In the terms of Raftoral's own API.
+    package var memo: [String: Payload] {
+        request.memo?.fields.compactMapValues { (try? Temporal.Payload(decoding: $0)).map { Payload($0) } } ?? [:]
+    }
+
+    package var searchAttributes: [String: Payload] {
+        request.searchAttributes?.indexedFields.mapValues { Payload($0) } ?? [:]
+    }
+}
+
+extension Temporal.Payload {
+    fileprivate init(_ payload: RaftoralBase.Payload) {
+        self.init(metadata: ["encoding": Array(payload.encoding.utf8)], data: payload.data)
+    }
+}

@@ -1,0 +1,45 @@
+import RaftoralBase
+import RaftoralModel
+
+// Workflows that outlast the limits of one run.
+extension WorkflowContext {
+    // Replays depend on these two, so no release may change them. They keep a run below its limits of signals and updates, too.
+    private static let suggestedCheckpointCount: UInt32 = 2_000
+    private static let suggestedByteCount = 4 << 20
+
+    /// True once the run has 2,000 checkpoints or has received 4 MiB of values. A replay gets the same answers.
+    public var shouldContinueAsNew: Bool {
+        guard !StepScope.isInside, isInsideRun, isOnLoop else { return false }
+        return execution.value.nextPosition >= Self.suggestedCheckpointCount
+            || execution.value.deliveredByteCount >= Self.suggestedByteCount
+    }
+
+    /// As `TypedWorkflowContext.continueAsNew(_:)`, for workflows that are functions.
+    @concurrent
+    public func continueAsNew(input: some Encodable & Sendable) async throws -> Never {
+        try continueAsNew(workflowType, version: version, input)
+    }
+
+    fileprivate func continueAsNew(_ type: String, version: UInt32, _ input: some Encodable) throws -> Never {
+        try enter(.step, "continue as new").continueAsNew(type, version: version, try JSON.encode(input))
+        throw CancellationError()
+    }
+}
+
+extension TypedWorkflowContext {
+    /// Ends this run, and starts the workflow again with `input` and an empty history.
+    ///
+    /// The next run gets the signals and updates that this one has not received. Handles and parents follow it. Sagas undo nothing.
+    /// Other tasks of this run are cancelled, and the children that it awaits are terminated.
+    @concurrent
+    public func continueAsNew(_ input: W.Input) async throws -> Never {
+        try continueAsNew(workflowType, version: version, input)
+    }
+
+    /// As `continueAsNew(_:)`, with another type or version of the workflow.
+    @concurrent
+    public func continueAsNew<Next: Workflow>(as workflow: Next.Type, _ input: Next.Input) async throws -> Never
+    where Next.Output == W.Output {
+        try continueAsNew(Next.workflowType, version: Next.version, input)
+    }
+}

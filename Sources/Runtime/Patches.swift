@@ -1,0 +1,120 @@
+import DequeModule
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+extension WorkflowContext {
+    /// Lets changed code serve runs that began with the old code. Keep the old code in the `else`.
+    ///
+    /// ```swift
+    /// if try context.patched("check-fraud") {
+    ///     try await context.step("check") { try await fraud.check(order) }
+    /// }
+    /// ```
+    ///
+    /// False for a run that may have passed this place with the old code, true for all others. A run gets the same answer whenever it
+    /// asks for the same `id`.
+    public func patched(_ id: String) throws -> Bool {
+        try isPatched(Patch(id: id, isDeprecated: false))
+    }
+
+    /// Takes the place of `patched(_:)` once no run needs the old code. Remove this call when the runs that began before it have ended.
+    public func deprecatePatch(_ id: String) throws {
+        _ = try isPatched(Patch(id: id, isDeprecated: true))
+    }
+
+    // Synchronous: a suspension could change the order in which parallel tasks take their positions.
+    private func isPatched(_ patch: Patch) throws -> Bool {
+        guard isOnLoop || StepScope.isInside else { throw WorkflowMisuse.outsideOfRun }
+        return try enter(.sideEffect, patch.id).isPatched(patch)
+    }
+}
+
+/// A run that takes the new code records a marker: a side effect whose key names the patch.
+struct Patch {
+    fileprivate static let prefix = "raftoral/patch/"
+    fileprivate static let deprecatedPrefix = "raftoral/deprecated-patch/"
+
+    let id: String
+    /// Code may pass over the marker without asking for it.
+    let isDeprecated: Bool
+
+    var key: String { (isDeprecated ? Self.deprecatedPrefix : Self.prefix) + id }
+}
+
+extension HistoryEvent {
+    /// Nil unless it is the marker of one.
+    var patch: Patch? {
+        func patch(_ prefix: String, isDeprecated: Bool) -> Patch? {
+            guard key.utf8.starts(with: prefix.utf8) else { return nil }
+            return Patch(
+                id: String(decoding: key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self), isDeprecated: isDeprecated)
+        }
+        guard kind == .sideEffect else { return nil }
+        return patch(Patch.prefix, isDeprecated: false) ?? patch(Patch.deprecatedPrefix, isDeprecated: true)
+    }
+}
+
+/// What one execution knows of patches.
+///
+/// A replay that finds no marker takes the old code. So nothing behind a marker is executed or proposed before the marker is recorded.
+struct Patches {
+    fileprivate var answers: [UTF8Key: Bool] = [:]
+    /// Commands that wait for a marker, in order.
+    var held: Deque<(command: Command, position: UInt32, isMarker: Bool)> = []
+    /// Steps whose bodies wait for it.
+    fileprivate var heldSteps: [WaitID] = []
+}
+
+extension RunExecution {
+    fileprivate func isPatched(_ patch: Patch) throws -> Bool {
+        let name = UTF8Key(patch.id)
+        if patches.answers[name] == nil { skipDeprecatedPatches() }
+        if let answer = patches.answers[name] { return answer }
+        if run.record(at: nextPosition)?.patch?.id.isExactly(patch.id) == true {
+            nextPosition += 1
+        } else if isRecorded(nextPosition) || isReplaying || executedIndex.map({ deliveredIndex <= $0 }) == true {
+            // In the last case the old code may have begun a step here. The step has to keep its position, which is its token.
+            patches.answers[name] = false
+            return false
+        } else {
+            let position = try claim(.sideEffect, patch.key)
+            let marker = Command.Checkpoint(
+                run: id, epoch: epoch, position: position, kind: .sideEffect, key: patch.key, value: .null)
+            patches.held.append((.checkpoint(marker), position, isMarker: true))
+            proposeHeld()
+        }
+        patches.answers[name] = true
+        return true
+    }
+
+    func skipDeprecatedPatches() {
+        while let patch = run.record(at: nextPosition)?.patch, patch.isDeprecated {
+            patches.answers[UTF8Key(patch.id)] = true
+            nextPosition += 1
+        }
+    }
+
+    func waitForMarkers() async throws {
+        while unrecordedMarker != nil {
+            let wait = makeDelayID()
+            patches.heldSteps.append(wait)
+            try await delay(.seconds(3_600), as: wait)
+        }
+    }
+
+    func didRecordMarker() {
+        unrecordedMarker = nil
+        proposeHeld()
+        guard unrecordedMarker == nil else { return }
+        for wait in patches.heldSteps { endDelay(wait) }
+        patches.heldSteps = []
+    }
+
+    private func proposeHeld() {
+        while isRunning, unrecordedMarker == nil, let next = patches.held.popFirst() {
+            if next.isMarker { unrecordedMarker = next.position }
+            propose(encoded: next.command, at: next.position)
+        }
+    }
+}

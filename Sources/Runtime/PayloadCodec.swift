@@ -1,0 +1,61 @@
+import RaftoralBase
+import RaftoralMessages
+
+/// Transforms the values of workflows on their way to the cluster and back: encrypts or compresses them.
+///
+/// Give the same codec to all nodes and clients. In a node it runs on the event loop: it must not block, so load keys beforehand.
+public protocol PayloadCodec: Sendable {
+    /// Gets JSON. Returns it under another `encoding`, or unchanged.
+    func encode(_ payload: Payload) throws -> Payload
+    /// Returns the JSON again. Gets no payloads that are JSON already.
+    func decode(_ payload: Payload) throws -> Payload
+}
+
+extension PayloadCodec {
+    package func stored(_ plain: Payload) throws -> Payload {
+        let stored = try encode(plain)
+        guard stored.encoding != Payload.jsonEncoding || stored == plain else {
+            throw WorkflowFailure("it has changed the data and kept the encoding \"\(Payload.jsonEncoding)\"")
+        }
+        return stored
+    }
+
+    package func plain(_ stored: Payload) throws -> Payload {
+        stored.encoding == Payload.jsonEncoding ? stored : try decode(stored)
+    }
+}
+
+// An error of the codec stalls the run. Another owner may have the key that this one lacks, so the code must not see the error.
+extension RunExecution {
+    /// Nil: the run stalls.
+    func decoded(_ stored: Payload, of owner: @autoclosure () -> String) -> Payload? {
+        do { return try codec?.plain(stored) ?? stored } catch {
+            stall("the codec cannot decode \(owner()): \(describe(error))")
+            return nil
+        }
+    }
+
+    /// Nil: the run stalls.
+    func encoded(_ command: Command) -> Command? {
+        guard let codec else { return command }
+        do {
+            switch command {
+            case .checkpoint(var checkpoint):
+                checkpoint.value = try checkpoint.value.map(codec.stored)
+                return .checkpoint(checkpoint)
+            case .delegation(var delegation):
+                delegation.input = try delegation.input.map(codec.stored)
+                return .delegation(delegation)
+            case .end(var end):
+                let input = try end.next?.input.map(codec.stored)
+                end.next?.input = input
+                end.result = try end.result.map(codec.stored)
+                return .end(end)
+            default: return command
+            }
+        } catch {
+            stall("the codec cannot encode a value: \(describe(error))")
+            return nil
+        }
+    }
+}

@@ -1,0 +1,100 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralModel
+
+// How the commands of an execution get into the log, and what it does when they are refused.
+extension RunExecution {
+    enum Verdict {
+        case settled
+        case again
+    }
+
+    /// Proposes until something is recorded at `position`, by this command or another, or the run is lost.
+    func propose(_ plain: Command, at position: UInt32) {
+        if codec == nil, unrecordedMarker == nil { return propose(encoded: plain, at: position) }
+        guard let command = encoded(plain) else { return }
+        guard unrecordedMarker == nil else { return patches.held.append((command, position, isMarker: false)) }
+        propose(encoded: command, at: position)
+    }
+
+    func propose(encoded command: Command, at position: UInt32) {
+        propose(command) { execution, result in
+            if execution.isRecorded(position) {
+                execution.recordEvent(at: position)
+                return .settled
+            }
+            return execution.judge(result)
+        }
+    }
+
+    func propose(
+        _ command: Command, failures: Int = 0, _ settle: @escaping (RunExecution, CommandResult) -> Verdict
+    ) {
+        runtime.propose(command) { [self] outcome in
+            guard state != .stopped else { return }
+            if case .applied(let result) = outcome, settle(self, result) == .settled { return }
+            retry(after: runtime.proposalBackoff(failures: failures)) { execution in
+                // A copy whose fate was unknown may have been applied in the meantime.
+                if let position = command.recordedPosition, execution.isRecorded(position) {
+                    return execution.recordEvent(at: position)
+                }
+                execution.propose(command, failures: failures + 1, settle)
+            }
+        }
+    }
+
+    private func retry(after delay: Nanoseconds, _ action: @escaping (RunExecution) -> Void) {
+        let retry = nextRetryID
+        nextRetryID += 1
+        retries[retry] = runtime.clock.schedule(after: delay) { [weak self] in
+            guard let self, retries.removeValue(forKey: retry) != nil else { return }
+            action(self)
+        }
+    }
+
+    func judge(_ result: CommandResult) -> Verdict {
+        switch result {
+        case .refused(let refusal): judge(refusal)
+        // Applied before, says the machine; if it was, the effect of it has been or will be seen.
+        case .duplicate: .again
+        case .started, .ended, .recorded, .alreadyRecorded, .timerStarted, .timerFired, .ownerChanged, .stalled,
+            .variable, .swapped, .deleted:
+            .settled
+        }
+    }
+
+    private func judge(_ refusal: CommandRejection) -> Verdict {
+        switch refusal {
+        case .staleEpoch, .runEnded, .unknownRun, .runStalled:
+            runtime.lost(self)
+            return .settled
+        case .superseded, .limitExceeded(.stateByteCount, _, _), .limitExceeded(.runningCount, _, _):
+            return .again
+        case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue:
+            guard isRunning else {
+                runtime.log(id, "cannot conclude: \(refusal)")
+                runtime.lost(self)
+                return .settled
+            }
+            if case .positionConflict = refusal {
+                stall("determinism violation: \(refusal)")
+            } else {
+                fail("\(refusal)")
+            }
+            return .settled
+        }
+    }
+}
+
+extension Command {
+    /// The place in the run's history that the command would fill.
+    fileprivate var recordedPosition: UInt32? {
+        switch self {
+        case .checkpoint(let checkpoint): checkpoint.position
+        case .timerStart(let timer): timer.position
+        case .signalWait(let wait): wait.position
+        case .delegation(let delegation): delegation.position
+        default: nil
+        }
+    }
+}

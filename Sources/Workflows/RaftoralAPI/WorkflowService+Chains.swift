@@ -1,0 +1,97 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+// A call for a Swift run that has continued as new is for the newest run of its chain.
+extension WorkflowService {
+    /// As `find`, but gives `body` the newest run of the chain.
+    func findCurrent(
+        _ workflowID: String, _ runID: RunID?, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void
+    ) {
+        find(workflowID, runID, call) { follow($0, call, body) }
+    }
+
+    /// Gives `body` the newest run of the chain: this one, unless it has continued.
+    func follow(_ run: Execution, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
+        guard run.hasContinued, let next = run.nextRunID else { return body(run) }
+        runs.lookUp(.workflow(id: run.request.workflowID, runID: ""), in: namespace, for: call) { newest in
+            if let newest, newest.state.firstRunID == run.state.firstRunID, !newest.hasContinued { return body(newest) }
+            // Another workflow has the id by now.
+            find(next, beside: run, call) { follow($0, call, body) }
+        }
+    }
+
+    /// Finds another run of the workflow id in a later turn, so that a long chain neither blocks the loop nor fills the stack.
+    func find(_ runID: String, beside run: Execution, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
+        _ = node.clock.schedule(after: 0) {
+            guard !call.isCancelled else { return }
+            runs.find(.workflow(id: run.request.workflowID, runID: runID), in: namespace, for: call, body)
+        }
+    }
+
+    /// Gives `body` the run that a Swift run continues, if that is needed and still there, and the run itself as it is then.
+    func findPrevious(
+        of run: Execution, if isNeeded: Bool, _ call: any ServiceCall,
+        _ body: @escaping (_ previous: Execution?, _ run: Execution) -> Void
+    ) {
+        guard isNeeded, run.isFunction, let runID = run.previousRunID else { return body(nil, run) }
+        runs.lookUp(.workflow(id: run.request.workflowID, runID: runID), in: namespace, for: call) { previous in
+            // The run may have left memory during the read.
+            runs.find(.index(run.id.index), in: namespace, for: call) { body(previous, $0) }
+        }
+    }
+
+    /// Proposes a command for the run. If the run has continued before the command is applied, `again` gets the newest run.
+    func propose(
+        _ command: ExecutionCommand, to run: Execution, _ call: any ServiceCall, again: @escaping (Execution) -> Void,
+        applied: @escaping () -> Void
+    ) {
+        workflows.dispatcher.propose(command, in: namespace) { result in
+            guard run.isFunction, case .success(.refused(.notFound(let reason))) = result else {
+                if call.succeeded(result) != nil { applied() }
+                return
+            }
+            runs.find(.index(run.id.index), in: namespace, for: call) { ended in
+                ended.hasContinued ? follow(ended, call, again) : call.fail(.notFound, reason)
+            }
+        }
+    }
+
+    // MARK: - Updates
+
+    /// Has one run of the chain answer the update, however often the call is repeated.
+    func send(_ update: Temporal.Request, to run: Execution, _ call: any ServiceCall) {
+        guard !call.isCancelled else { return }
+        if run.inherits(update: update.meta?.updateID ?? "", workflows.engine.rules), let previous = run.previousRunID {
+            return find(previous, beside: run, call) { send(update, to: $0, call) }
+        }
+        propose(.update(.init(request: .init(workflowExecution: run.execution, request: update))), to: run, call) {
+            send(update, to: $0, call)
+        } applied: {
+            runs.find(.index(run.id.index), in: namespace, for: call) { run in
+                guard !answer(update, of: run, call) else { return }
+                runs.wait(for: run, followsChanges: true, call) { run, _ in answer(update, of: run, call) }
+            }
+        }
+    }
+
+    /// False: the run has not answered yet.
+    private func answer(_ update: Temporal.Request, of run: Execution, _ call: any ServiceCall) -> Bool {
+        let (updateID, rules) = (update.meta?.updateID ?? "", workflows.engine.rules)
+        let eventID = run.outcomeEventID(ofUpdate: updateID, rules)
+        guard run.history.has(eventID) else {
+            runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(update, of: run, call) }
+            return true
+        }
+        switch run.stage(ofUpdate: updateID, rules) {
+        case .admitted, .accepted: return false
+        case .unseen, .unknown: send(update, to: run, call)
+        case .completed(let encoded):
+            let outcome = UpdateOutcome(encoded)
+            call.respond(UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure))
+        }
+        return true
+    }
+}

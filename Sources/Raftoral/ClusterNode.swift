@@ -19,6 +19,7 @@ import RaftoralTransport
 /// It is a `WorkflowClient` from the beginning: calls wait until the node serves. `import RaftoralLifecycle` makes it a `Service` of
 /// swift-service-lifecycle; other programs call `serve` in a task of theirs.
 public final class ClusterNode: WorkflowClient {
+    public let codec: (any PayloadCodec)?
     private let configuration: NodeConfiguration
     private let security: SecurityFiles
     private let adminAddress: HostPort?
@@ -31,12 +32,15 @@ public final class ClusterNode: WorkflowClient {
 
     /// - Parameters:
     ///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
+    ///   - codec: for the workflows, and for the calls of the node.
     ///   - workflows: those that this node can execute. Name the same ones on all nodes.
     public init(
         _ configuration: NodeConfiguration, adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
-        logger: Logger = Logger(label: "raftoral"), @WorkflowList workflows: () -> [any Workflow]
+        logger: Logger = Logger(label: "raftoral"), codec: (any PayloadCodec)? = nil,
+        @WorkflowList workflows: () -> [any Workflow]
     ) {
         self.configuration = configuration
+        self.codec = codec
         self.adminAddress = adminAddress
         self.security = security
         self.logger = logger
@@ -44,7 +48,10 @@ public final class ClusterNode: WorkflowClient {
         self.node = node
         start = Task { await node.wait() }
         let workflows = workflows()
-        register = { registry in for workflow in workflows { registry.register(workflow) } }
+        register = { registry in
+            registry.codec = codec
+            for workflow in workflows { registry.register(workflow) }
+        }
     }
 
     /// Starts the node and runs it until `stop` is called or the task is cancelled; then it leaves in order. Throws when it cannot
@@ -132,8 +139,15 @@ extension ClusterNode {
     ) async throws(WorkflowCallError) -> UpdateWorkflowResponse { try await running.updateWorkflow(request) }
 }
 
-/// The workflows of a node, one in each line.
+/// The workflows of a node, one in each line. `if`, `switch` and `for` may choose them.
 @resultBuilder
 public enum WorkflowList {
+    public static func buildExpression(_ workflow: any Workflow) -> [any Workflow] { [workflow] }
+    public static func buildBlock(_ parts: [any Workflow]...) -> [any Workflow] { parts.flatMap { $0 } }
+    @_disfavoredOverload
     public static func buildBlock(_ workflows: any Workflow...) -> [any Workflow] { workflows }
+    public static func buildOptional(_ part: [any Workflow]?) -> [any Workflow] { part ?? [] }
+    public static func buildEither(first part: [any Workflow]) -> [any Workflow] { part }
+    public static func buildEither(second part: [any Workflow]) -> [any Workflow] { part }
+    public static func buildArray(_ parts: [[any Workflow]]) -> [any Workflow] { parts.flatMap { $0 } }
 }

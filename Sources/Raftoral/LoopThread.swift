@@ -48,6 +48,15 @@ public final class LoopThread: Sendable {
     }
 }
 
+/// Runs `body` with a loop that ends with it.
+package func withLoopThread<Output>(name: String, _ body: (EventLoop) async throws -> Output) async throws -> Output {
+    let thread = try LoopThread(name: name)
+    let outcome: Result<Output, any Error>
+    do { outcome = .success(try await body(thread.loop)) } catch { outcome = .failure(error) }
+    await thread.end()
+    return try outcome.get()
+}
+
 private final class ThreadStart {
     private let name: String
     private let body: @Sendable () -> Void

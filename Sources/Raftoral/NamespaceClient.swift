@@ -24,6 +24,8 @@ public struct NamespaceClient: WorkflowClient {
         self.client = (client as? NamespaceClient)?.client ?? client
     }
 
+    public var codec: (any PayloadCodec)? { client.codec }
+
     private func named<Request>(_ request: Request, _ namespace: WritableKeyPath<Request, String>) -> Request {
         var request = request
         if request[keyPath: namespace].isEmpty { request[keyPath: namespace] = name }

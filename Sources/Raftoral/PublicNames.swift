@@ -82,6 +82,8 @@ public typealias RetryPolicy = RaftoralRuntime.RetryPolicy
 public typealias NonRetryable = RaftoralRuntime.NonRetryable
 public typealias TraceContext = RaftoralBase.TraceContext
 public typealias Payload = RaftoralBase.Payload
+public typealias PayloadCodec = RaftoralRuntime.PayloadCodec
+public typealias ParentEndPolicy = RaftoralRuntime.ParentEndPolicy
 public typealias RunID = RaftoralBase.RunID
 
 // MARK: - Calls of docs/reference/wire.md
@@ -94,6 +96,7 @@ public typealias TLSClientAuthentication = RaftoralTransport.TLSClientAuthentica
 public typealias WorkflowServicePath = RaftoralMessages.WorkflowServicePath
 public typealias VariableServicePath = RaftoralMessages.VariableServicePath
 public typealias ClusterServicePath = RaftoralMessages.ClusterServicePath
+public typealias RunOptions = RaftoralMessages.RunOptions
 public typealias StartWorkflowResponse = RaftoralMessages.StartWorkflowResponse
 public typealias GetWorkflowResultRequest = RaftoralMessages.GetWorkflowResultRequest
 public typealias GetWorkflowResultResponse = RaftoralMessages.GetWorkflowResultResponse
@@ -115,6 +118,7 @@ public typealias UpdateWorkflowRequest = RaftoralMessages.UpdateWorkflowRequest
 public typealias UpdateWorkflowResponse = RaftoralMessages.UpdateWorkflowResponse
 public typealias ListWorkflowsRequest = RaftoralMessages.ListWorkflowsRequest
 public typealias ListWorkflowsResponse = RaftoralMessages.ListWorkflowsResponse
+public typealias WorkflowCount = RaftoralMessages.WorkflowCount
 public typealias WorkflowSummary = RaftoralMessages.WorkflowSummary
 public typealias CheckpointSummary = RaftoralMessages.CheckpointSummary
 public typealias PutRequest = RaftoralMessages.PutRequest

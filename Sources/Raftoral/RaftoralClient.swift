@@ -11,8 +11,8 @@ import RaftoralTransport
 /// A cluster that runs elsewhere, over the network. Sendable: its calls hop to its loop.
 ///
 /// ```swift
-/// let cluster = RaftoralClient(peers: [HostPort("raftoral.example:5001")!], on: thread.loop)
-/// let greeting: String = try await cluster.run("greet", input: "Ada")
+/// let cluster = try RaftoralClient(peers: [HostPort(host: "raftoral.example", port: 5001)])
+/// let greeting = try await cluster.start(Greet.self, "Ada").result()
 /// await cluster.close()
 /// ```
 ///
@@ -21,44 +21,77 @@ import RaftoralTransport
 /// happens twice by that: every write carries an id by which the cluster knows its repetitions. Every call carries
 /// `TraceContext.current` of the task that makes it.
 public final class RaftoralClient: WorkflowClient {
+    public let codec: (any PayloadCodec)?
     private let loop: EventLoop
+    /// Nil: the loop is the program's.
+    private let thread: LoopThread?
     private let bound: LoopOwned<ClusterChannel>
     private let timeout: Nanoseconds
 
+    /// A client with a thread of its own, which `close` ends.
+    ///
     /// - Parameters:
     ///   - peers: names or addresses of some nodes, at least one. A name that stands for several addresses is several
     ///     peers, and is resolved anew from time to time.
     ///   - timeout: of every call that does not wait for the end of a run.
     ///   - limits: `limits.client` has the pauses, and how long calls are repeated.
+    ///   - security: the files of TLS and credentials; nil: cleartext.
+    ///   - codec: the one that the nodes have.
     public convenience init(
-        peers: [HostPort], on loop: EventLoop, timeout: Duration = .seconds(15), limits: Limits = Limits()
+        peers: [HostPort], timeout: Duration = .seconds(15), limits: Limits = Limits(),
+        security: ClientSecurityFiles? = nil, codec: (any PayloadCodec)? = nil
+    ) throws {
+        let thread = try LoopThread(name: "raftoral client")
+        var generator = SystemRandomNumberGenerator()
+        var environment = thread.loop.environment(disk: FileDisk(), randomSeed: generator.next())
+        do { environment = try security?.applied(to: environment) ?? environment } catch {
+            thread.loop.stop()
+            throw error
+        }
+        self.init(peers, thread.loop, timeout, limits, environment, codec, thread)
+    }
+
+    /// A client on a loop of the program.
+    public convenience init(
+        peers: [HostPort], on loop: EventLoop, timeout: Duration = .seconds(15), limits: Limits = Limits(),
+        codec: (any PayloadCodec)? = nil
     ) {
         var generator = SystemRandomNumberGenerator()
         let environment = loop.environment(disk: MemoryDisk(), randomSeed: generator.next())
-        self.init(peers, loop, timeout, limits, environment)
+        self.init(peers, loop, timeout, limits, environment, codec)
     }
 
     /// As above, by TLS and with credentials. Reads the files.
     public convenience init(
         peers: [HostPort], on loop: EventLoop, timeout: Duration = .seconds(15), limits: Limits = Limits(),
-        security: ClientSecurityFiles
+        security: ClientSecurityFiles, codec: (any PayloadCodec)? = nil
     ) throws(SecurityFailure) {
         var generator = SystemRandomNumberGenerator()
         let environment = loop.environment(disk: FileDisk(), randomSeed: generator.next())
-        self.init(peers, loop, timeout, limits, try security.applied(to: environment))
+        self.init(peers, loop, timeout, limits, try security.applied(to: environment), codec)
     }
 
     private init(
-        _ peers: [HostPort], _ loop: EventLoop, _ timeout: Duration, _ limits: Limits, _ environment: Environment
+        _ peers: [HostPort], _ loop: EventLoop, _ timeout: Duration, _ limits: Limits, _ environment: Environment,
+        _ codec: (any PayloadCodec)?, _ thread: LoopThread? = nil
     ) {
-        self.loop = loop
+        (self.loop, self.thread, self.codec) = (loop, thread, codec)
         self.timeout = timeout.nanoseconds
         bound = LoopOwned(ClusterChannel(peers: peers, environment: environment, limits: limits), by: loop)
     }
 
-    /// Closes all connections; open calls fail with UNAVAILABLE. The loop has to be stopped after this, not before.
+    deinit {
+        guard let thread else { return }
+        thread.loop.submit { [bound] in
+            bound.value.close()
+            thread.loop.stop()
+        }
+    }
+
+    /// Closes all connections; open calls fail with UNAVAILABLE. A loop of the program has to be stopped after this, not before.
     public func close() async {
         try? await loop.hop { [bound] in bound.value.close() }
+        await thread?.end()
     }
 
     // MARK: - Workflows

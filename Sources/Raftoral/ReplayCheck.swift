@@ -27,10 +27,22 @@ extension WorkflowClient {
     ///   - type: only this one; nil: all.
     ///   - limit: of the runs to check, the newest first.
     public func checkReplay(
+        of type: String? = nil, limit: Int = 10_000, with workflows: any Workflow...
+    ) async throws -> ReplayReport {
+        try await withLoopThread(name: "replay") { loop in
+            try await checkReplay(of: type, limit: limit, on: loop) { registry in
+                for workflow in workflows { registry.register(workflow) }
+            }
+        }
+    }
+
+    /// As `checkReplay(of:limit:with:)`, for workflows that are functions.
+    public func checkReplay(
         of type: String? = nil, limit: Int = 10_000, on loop: EventLoop,
         workflows register: (inout WorkflowRegistry) throws -> Void
     ) async throws -> ReplayReport {
         var registry = WorkflowRegistry()
+        registry.codec = codec
         try register(&registry)
         let workflows = registry
         return try await ReplayReport(of: type, limit: limit) {

@@ -25,6 +25,8 @@ public final class RunningNode: WorkflowClient {
     public let clusterID: String
     /// Where the other nodes and clients reach it.
     public let address: HostPort
+    /// That of its workflows.
+    public let codec: (any PayloadCodec)?
     private let loop: EventLoop
     /// Where metrics, health and state are served, if they are.
     public let adminAddress: HostPort?
@@ -36,8 +38,9 @@ public final class RunningNode: WorkflowClient {
 
     private init(
         _ node: Node, _ admin: AdminServer?, _ security: Security, _ files: SecurityFiles, _ loop: EventLoop,
-        _ logger: Logger
+        _ logger: Logger, _ codec: (any PayloadCodec)?
     ) {
+        self.codec = codec
         id = node.id
         clusterID = node.clusterID
         address = node.advertisedAddress
@@ -125,7 +128,7 @@ public final class RunningNode: WorkflowClient {
                 node.onStop = onStop
                 admin?.node = node
                 security.warnIfOpen(configuration.address)
-                return .success(RunningNode(node, admin, security, files, loop, logger))
+                return .success(RunningNode(node, admin, security, files, loop, logger, workflows.codec))
             } catch {
                 admin?.close()
                 security.close()

@@ -8,6 +8,8 @@ public enum ExistingRun: Sendable {
     case fail
     /// The call returns that run.
     case attach
+    /// That run is terminated, and the new one starts in the same step.
+    case terminate
 }
 
 /// Why a run of a `Workflow` has no result.
@@ -40,14 +42,19 @@ extension WorkflowClient {
     ///
     /// - Parameters:
     ///   - id: names the workflow, by something of your own: an order's number. Made up when empty.
+    ///   - requestID: makes a repetition harmless, even by another process: the same request id gets the same workflow.
     ///   - existing: what to do when the id has a run already.
     public func start<W: Workflow>(
-        _ workflow: W.Type, _ input: W.Input, id: String = "", ifRunning existing: ExistingRun = .fail
+        _ workflow: W.Type, _ input: W.Input, id: String = "", requestID: String = "",
+        ifRunning existing: ExistingRun = .fail, options: StartOptions = StartOptions()
     ) async throws(WorkflowCallError) -> StartedWorkflow<W> {
+        let request = StartWorkflowRequest(
+            workflowID: id, type: W.workflowType, version: W.version, input: try encode(input, "the input"),
+            requestID: requestID,
+            options: try RunOptions(options, terminatesExisting: existing == .terminate, for: self))
         do throws(WorkflowCallError) {
-            let handle = try await start(
-                W.workflowType, input: input, returning: W.Output.self, id: id, version: W.version)
-            return StartedWorkflow(client: self, workflowID: handle.workflowID, runID: handle.runID)
+            let started = try await startWorkflow(request)
+            return StartedWorkflow(client: self, workflowID: started.workflowID, runID: started.runID)
         } catch {
             guard existing == .attach, case .call(let status) = error, status.code == .alreadyExists else {
                 throw error
@@ -56,13 +63,18 @@ extension WorkflowClient {
         }
     }
 
-    /// A run that was started before, by whomever: the newest one of the id.
-    public func run<W: Workflow>(of workflow: W.Type, id: String) -> StartedWorkflow<W> {
+    /// A workflow that was started before, by whomever: the newest run of the id.
+    public func workflow<W: Workflow>(_ workflow: W.Type, id: String) -> StartedWorkflow<W> {
         StartedWorkflow(client: self, workflowID: id, runID: nil)
+    }
+
+    /// The same as `workflow(_:id:)`.
+    public func run<W: Workflow>(of workflow: W.Type, id: String) -> StartedWorkflow<W> {
+        self.workflow(workflow, id: id)
     }
 }
 
-/// A run of a `Workflow`, as its clients see it.
+/// A run of a `Workflow`, as its clients see it. When the run continues as new, all calls but `steps` and `delete` follow it.
 public struct StartedWorkflow<W: Workflow>: Sendable {
     /// The same run without its type.
     public let handle: WorkflowHandle<W.Output>
@@ -81,12 +93,22 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         let answer: GetWorkflowResultResponse
         do { answer = try await client.workflowResult(request, timeout: timeout) } catch { throw .call(error) }
         guard answer.status == .completed else {
-            if let failure = W.failure(in: answer.result) { throw .failed(failure) }
+            if let failure = failure(in: answer.result) { throw .failed(failure) }
             throw .ended(answer.status, failure: answer.failure)
         }
-        do { return try JSON.decode(W.Output.self, answer.result ?? .null) } catch {
-            throw .call(.unreadable("the result: \(JSON.explain(error))"))
-        }
+        do { return try client.decode(W.Output.self, answer.result, "the result") } catch { throw .call(error) }
+    }
+
+    /// The error that the run threw, when it is of the workflow's own type.
+    private func failure(in payload: Payload?) -> W.Failure? {
+        payload.flatMap { try? client.decode(W.Failure.self, $0, "the error") }
+    }
+
+    /// A value of `StartOptions.memo`; nil when the run has none of this key.
+    public func memo<Value: Decodable>(_ key: String, as type: Value.Type = Value.self) async throws(WorkflowCallError)
+        -> Value?
+    {
+        try await handle.memo(key, as: type)
     }
 
     /// Sends a signal to the run, which receives it when it waits for the next one of this name.
@@ -100,27 +122,23 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
         _ update: UpdateDefinition<Input, Output>, _ input: Input
     ) async throws(WorkflowRunError<W.Failure>) -> Output {
         let payload: Payload
-        do { payload = try JSON.encode(input) } catch { throw .call(.unreadable("the update's input: \(error)")) }
+        do { payload = try client.encode(input, "the update's input") } catch { throw .call(error) }
         let request = UpdateWorkflowRequest(
             workflowID: handle.workflowID, runID: handle.runID, name: update.name, input: payload)
         let answer: UpdateWorkflowResponse
         do { answer = try await client.updateWorkflow(request) } catch { throw .call(error) }
         guard answer.failure.isEmpty else {
-            if let failure = W.failure(in: answer.result) { throw .failed(failure) }
+            if let failure = failure(in: answer.result) { throw .failed(failure) }
             throw .refused(answer.failure)
         }
-        do { return try JSON.decode(Output.self, answer.result ?? .null) } catch {
-            throw .call(.unreadable("the answer: \(JSON.explain(error))"))
-        }
+        do { return try client.decode(Output.self, answer.result, "the answer") } catch { throw .call(error) }
     }
 
     /// The value that the run has published last; nil before the first one.
     public func query<Value>(_ query: QueryDefinition<Value>) async throws(WorkflowCallError) -> Value? {
         let request = QueryWorkflowRequest(workflowID: handle.workflowID, runID: handle.runID, name: query.name)
         guard let value = try await client.queryWorkflow(request).value else { return nil }
-        do { return try JSON.decode(Value.self, value) } catch {
-            throw .unreadable("the query \"\(query.name)\": \(JSON.explain(error))")
-        }
+        return try client.decode(Value.self, value, "the query \"\(query.name)\"")
     }
 
     /// What the run reports, from its last report on, until it ends. A slow reader gets the newest report, and not all of them.
@@ -132,6 +150,9 @@ public struct StartedWorkflow<W: Workflow>: Sendable {
     }
 
     /// Asks the run to end: what its sagas have done is undone, and `result` throws `ended(.cancelled, …)`.
+    public func cancel(reason: String) async throws(WorkflowCallError) { try await handle.cancel(reason) }
+
+    /// The same as `cancel(reason:)`.
     public func cancel(_ reason: String = "") async throws(WorkflowCallError) { try await handle.cancel(reason) }
 
     /// Ends the run at once, without undoing anything.

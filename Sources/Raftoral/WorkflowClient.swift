@@ -6,6 +6,9 @@ import RaftoralTransport
 /// Whoever can start workflows and await them: a node in this program (`RunningNode`), or a connection to a cluster
 /// elsewhere (`RaftoralClient`).
 public protocol WorkflowClient: Sendable {
+    /// Transforms the values that starts and handles send and receive. The calls that take requests pass payloads as they are.
+    var codec: (any PayloadCodec)? { get }
+
     func startWorkflow(_ request: StartWorkflowRequest) async throws(WorkflowCallError) -> StartWorkflowResponse
 
     /// Waits until the run has ended, at most for `timeout`.
@@ -48,6 +51,8 @@ public protocol WorkflowClient: Sendable {
 
 // For clients of programs that were written when these calls did not exist.
 extension WorkflowClient {
+    public var codec: (any PayloadCodec)? { nil }
+
     public func terminateWorkflow(
         _ request: TerminateWorkflowRequest
     ) async throws(WorkflowCallError) -> TerminateWorkflowResponse { throw cannot("terminate workflows") }
@@ -97,12 +102,11 @@ extension WorkflowClient {
     ///   - requestID: makes a repetition harmless: the same request gets the same run.
     public func start<Output: Decodable & Sendable>(
         _ type: String, input: some Encodable & Sendable, returning output: Output.Type = Output.self,
-        id: String = "", version: UInt32 = 0, requestID: String = ""
+        id: String = "", version: UInt32 = 0, requestID: String = "", options: StartOptions = StartOptions()
     ) async throws(WorkflowCallError) -> WorkflowHandle<Output> {
-        let payload: Payload
-        do { payload = try JSON.encode(input) } catch { throw .unreadable("the input: \(error)") }
         let request = StartWorkflowRequest(
-            workflowID: id, type: type, version: version, input: payload, requestID: requestID)
+            workflowID: id, type: type, version: version, input: try encode(input, "the input"), requestID: requestID,
+            options: try RunOptions(options, terminatesExisting: false, for: self))
         let started = try await startWorkflow(request)
         return WorkflowHandle(client: self, workflowID: started.workflowID, runID: started.runID)
     }
@@ -125,6 +129,27 @@ extension WorkflowClient {
     }
 }
 
+// Values as the cluster stores them.
+extension WorkflowClient {
+    /// - Parameter name: of the value, for the error.
+    func encode(_ value: some Encodable, _ name: @autoclosure () -> String) throws(WorkflowCallError) -> Payload {
+        do {
+            let json = try JSON.encode(value)
+            return try codec?.stored(json) ?? json
+        } catch { throw .unreadable("\(name()): \(error)") }
+    }
+
+    /// No payload stands for `null`.
+    func decode<Value: Decodable>(
+        _ type: Value.Type, _ payload: Payload?, _ name: @autoclosure () -> String
+    ) throws(WorkflowCallError) -> Value {
+        let stored = payload ?? .null
+        do { return try JSON.decode(type, try codec?.plain(stored) ?? stored) } catch {
+            throw .unreadable("\(name()): \(JSON.explain(error))")
+        }
+    }
+}
+
 /// Why a call for a workflow has no result.
 public enum WorkflowCallError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The run ended without a result.
@@ -143,7 +168,7 @@ public enum WorkflowCallError: Error, Equatable, Sendable, CustomStringConvertib
     }
 }
 
-/// A run of a workflow whose result is an `Output`.
+/// A run of a workflow whose result is an `Output`. When the run continues as new, all calls but `describe` and `delete` follow it.
 public struct WorkflowHandle<Output: Decodable & Sendable>: Sendable {
     public let workflowID: String
     /// Nil: the newest run of the id.
@@ -162,11 +187,15 @@ public struct WorkflowHandle<Output: Decodable & Sendable>: Sendable {
         let request = GetWorkflowResultRequest(workflowID: workflowID, runID: runID)
         let answer = try await client.workflowResult(request, timeout: timeout)
         guard answer.status == .completed else { throw .ended(answer.status, failure: answer.failure) }
-        do {
-            return try JSON.decode(Output.self, answer.result ?? Payload(data: Array("null".utf8)))
-        } catch {
-            throw .unreadable("the result: \(JSON.explain(error))")
-        }
+        return try client.decode(Output.self, answer.result, "the result")
+    }
+
+    /// A value of `StartOptions.memo`; nil when the run has none of this key.
+    public func memo<Value: Decodable>(_ key: String, as type: Value.Type = Value.self) async throws(WorkflowCallError)
+        -> Value?
+    {
+        guard let value = try await describe().memo[key] else { return nil }
+        return try client.decode(type, value, "the memo \"\(key)\"")
     }
 
     /// The run as the cluster knows it: its status, owner, and every recorded step.
@@ -177,8 +206,7 @@ public struct WorkflowHandle<Output: Decodable & Sendable>: Sendable {
 
     /// Sends a signal to the run, which receives it when it waits for the next one of this name.
     public func send<Value>(_ signal: WorkflowSignal<Value>, _ value: Value) async throws(WorkflowCallError) {
-        let payload: Payload
-        do { payload = try JSON.encode(value) } catch { throw .unreadable("the signal's value: \(error)") }
+        let payload = try client.encode(value, "the signal's value")
         _ = try await client.signalWorkflow(
             SignalWorkflowRequest(workflowID: workflowID, runID: runID, name: signal.name, value: payload))
     }

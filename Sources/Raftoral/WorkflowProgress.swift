@@ -23,18 +23,11 @@ public struct WorkflowProgress<W: Workflow>: AsyncSequence, Sendable {
             request.runID = answer.runID
             guard answer.logIndex > request.afterLogIndex, let progress = answer.progress else { return nil }
             request.afterLogIndex = answer.logIndex
-            do { return try JSON.decode(W.Progress.self, progress) } catch {
-                throw .unreadable("the progress: \(JSON.explain(error))")
-            }
+            return try client.decode(W.Progress.self, progress, "the progress")
         }
     }
 
     public func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(client: client, request: .init(workflowID: run.workflowID, runID: run.runID))
     }
-}
-
-extension Workflow {
-    /// The error that the run threw, when it is of the workflow's own type.
-    static func failure(in payload: Payload?) -> Failure? { payload.flatMap { try? JSON.decode(Failure.self, $0) } }
 }

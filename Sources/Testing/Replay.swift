@@ -14,16 +14,10 @@ public struct ReplayDiverged: Error, CustomStringConvertible {
 public func replay(_ file: String, with workflows: any Workflow...) async throws {
     let bytes = try FileDisk().contents(of: file, byteCountMax: 256 << 20)
     let history = try WorkflowHistory(json: bytes)
-    let thread = try LoopThread(name: "replay")
-    let reason: String?
-    do {
-        reason = try await history.divergence(on: thread.loop) { registry in
+    let reason = try await withLoopThread(name: "replay") { loop in
+        try await history.divergence(on: loop) { registry in
             for workflow in workflows { registry.register(workflow) }
         }
-    } catch {
-        await thread.end()
-        throw error
     }
-    await thread.end()
     if let reason { throw ReplayDiverged(workflowID: history.workflowID, reason: reason) }
 }

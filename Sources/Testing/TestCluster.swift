@@ -17,13 +17,17 @@ import RaftoralStorage
 ///
 /// The bodies of steps run as they do anywhere: give workflows stand-ins for what they call.
 public func withTestCluster<Output: Sendable>(
-    _ workflows: any Workflow..., body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output
+    _ workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output
 ) async throws -> Output {
     try await withTestCluster(
-        registering: { registry in for workflow in workflows { registry.register(workflow) } }, body: body)
+        registering: { registry in
+            registry.codec = codec
+            for workflow in workflows { registry.register(workflow) }
+        }, body: body)
 }
 
-/// As `withTestCluster(_:body:)`, for workflows that are functions.
+/// As `withTestCluster(_:codec:body:)`, for workflows that are functions.
 public func withTestCluster<Output: Sendable>(
     registering register: (inout WorkflowRegistry) throws -> Void,
     body: (_ cluster: RunningNode, _ time: TestTime) async throws -> Output

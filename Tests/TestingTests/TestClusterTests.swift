@@ -1,18 +1,10 @@
 import Raftoral
-import RaftoralBase
 import RaftoralTesting
 import XCTest
 
-private final class Notes: Sendable {
-    private let lock = Lock()
-    nonisolated(unsafe) private var notes: [String] = []
-    func add(_ note: String) { lock.withLock { notes.append(note) } }
-    var all: [String] { lock.withLock { notes } }
-}
-
 private struct Reminder: Workflow {
     static let answer = Signal<String>("answer")
-    let notes: Notes
+    let notes: Notes<String>
 
     /// The hours after which something happened.
     func run(_ name: String, _ context: Context<Self>) async throws -> [Int] {
@@ -34,7 +26,7 @@ private struct Reminder: Workflow {
 }
 
 private struct Stubborn: Workflow {
-    let notes: Notes
+    let notes: Notes<String>
 
     func run(_ failures: Int, _ context: Context<Self>) async throws -> Int {
         let retry = RetryPolicy(attemptCountMax: .max, initialBackoff: .seconds(3600), backoffMax: .seconds(86_400))
@@ -49,7 +41,7 @@ private struct Stubborn: Workflow {
 private struct WorkflowRefusal: Error {}
 
 final class TestClusterTests: XCTestCase {
-    private let notes = Notes()
+    private let notes = Notes<String>()
 
     func testAWeekPassesStepByStep() async throws {
         try await withTestCluster(Reminder(notes: notes)) { cluster, time in

@@ -1,0 +1,82 @@
+import FoundationEssentials
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRuntime
+
+/// How a workflow starts. Runs that continue it as new keep all of this but the delay.
+public struct StartOptions: Sendable {
+    /// Whether a workflow id whose last run has ended may start again.
+    public enum IDReuse: Sendable {
+        case allow
+        /// Only if that run has failed, has timed out, or was cancelled or terminated.
+        case unlessCompleted
+        case reject
+    }
+
+    /// The place of the workflow's activities in their task queues. Its children inherit it.
+    public struct Priority: Sendable {
+        /// From 1, the most urgent. 0: the default.
+        public var key: Int
+        /// Names the tenant or other group that shares the workers with others.
+        public var fairnessKey: String
+        /// The share of that group. 0: the default.
+        public var fairnessWeight: Float
+
+        public init(key: Int = 0, fairnessKey: String = "", fairnessWeight: Float = 0) {
+            (self.key, self.fairnessKey, self.fairnessWeight) = (key, fairnessKey, fairnessWeight)
+        }
+    }
+
+    /// Of the workflow with all its runs, after the delay. Then it ends as timed out, and sagas undo nothing.
+    public var timeout: Duration?
+    /// Likewise, of each run.
+    public var runTimeout: Duration?
+    /// Before the code begins. An update ends it early.
+    public var delay: Duration?
+    public var idReuse: IDReuse
+    /// Values for readers of the run: `memo(_:as:)`.
+    public var memo: [String: any Encodable & Sendable]
+    /// Values for filters: texts, numbers, booleans, dates, and lists of texts. No codec is applied to them.
+    public var searchAttributes: [String: any Encodable & Sendable]
+    public var priority: Priority
+
+    public init(
+        timeout: Duration? = nil, runTimeout: Duration? = nil, delay: Duration? = nil, idReuse: IDReuse = .allow,
+        memo: [String: any Encodable & Sendable] = [:], searchAttributes: [String: any Encodable & Sendable] = [:],
+        priority: Priority = Priority()
+    ) {
+        (self.timeout, self.runTimeout, self.delay, self.idReuse) = (timeout, runTimeout, delay, idReuse)
+        (self.memo, self.searchAttributes, self.priority) = (memo, searchAttributes, priority)
+    }
+}
+
+extension RunOptions {
+    /// Nil when all are defaults: such a start works at every protocol level.
+    init?(_ options: StartOptions, terminatesExisting: Bool, for client: some WorkflowClient) throws(WorkflowCallError)
+    {
+        self.init(
+            timeoutMilliseconds: options.timeout.map { max(1, $0.milliseconds) } ?? 0,
+            runTimeoutMilliseconds: options.runTimeout.map { max(1, $0.milliseconds) } ?? 0,
+            delayMilliseconds: options.delay?.milliseconds ?? 0,
+            idConflict: terminatesExisting ? .terminateExisting : .fail,
+            priorityKey: Int32(clamping: options.priority.key), fairnessKey: options.priority.fairnessKey,
+            fairnessWeight: options.priority.fairnessWeight)
+        switch options.idReuse {
+        case .allow: idReuse = .allow
+        case .unlessCompleted: idReuse = .unlessCompleted
+        case .reject: idReuse = .reject
+        }
+        for (key, value) in options.memo { memo[key] = try client.encode(value, "the memo \"\(key)\"") }
+        for (name, value) in options.searchAttributes {
+            do {
+                let json = try (value as? Date).map { try JSON.encode($0.rfc3339) } ?? JSON.encode(value)
+                searchAttributes[name] = json
+            } catch { throw .unreadable("the search attribute \"\(name)\": \(error)") }
+        }
+        if self == RunOptions() { return nil }
+    }
+}
+
+extension Date {
+    var rfc3339: String { ISO8601FormatStyle(includingFractionalSeconds: true).format(self) }
+}

@@ -1,0 +1,35 @@
+import Logging
+import RaftoralAccess
+import RaftoralBase
+import RaftoralRuntime
+
+/// Runs `body` with a node in this process. The node has a thread of its own, and shuts down when `body` returns or throws.
+///
+/// ```swift
+/// try await withNode(configuration, workflows: BuyOrder(shop: Shop()), Shipment()) { node in
+///     print(try await node.start(BuyOrder.self, order).result())
+/// }
+/// ```
+///
+/// - Parameters:
+///   - workflows: those that this node can execute. Name the same ones on all nodes.
+///   - codec: for the workflows, and for the calls of the node.
+///   - adminAddress: where to serve metrics, health and state over HTTP/1.1; nil: nowhere.
+public func withNode<Output>(
+    _ configuration: NodeConfiguration, workflows: any Workflow..., codec: (any PayloadCodec)? = nil,
+    adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
+    logger: Logger = Logger(label: "raftoral"), body: (_ node: RunningNode) async throws -> Output
+) async throws -> Output {
+    try await withLoopThread(name: "raftoral") { loop in
+        let node = try await RunningNode.start(
+            configuration, on: loop, adminAddress: adminAddress, security: security, logger: logger
+        ) { registry in
+            registry.codec = codec
+            for workflow in workflows { registry.register(workflow) }
+        }
+        let outcome: Result<Output, any Error>
+        do { outcome = .success(try await body(node)) } catch { outcome = .failure(error) }
+        await node.shutdown()
+        return try outcome.get()
+    }
+}

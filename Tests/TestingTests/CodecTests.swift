@@ -1,0 +1,110 @@
+import Foundation
+import Raftoral
+import RaftoralTesting
+import XCTest
+
+private struct Scrambler: PayloadCodec {
+    var encoding = "binary/scrambled"
+
+    func encode(_ payload: Payload) -> Payload { Payload(encoding: encoding, data: payload.data.map { ~$0 }) }
+
+    func decode(_ payload: Payload) throws -> Payload {
+        guard payload.encoding == encoding else { throw WorkflowFailure("no key for \(payload.encoding)") }
+        return Payload(data: payload.data.map { ~$0 })
+    }
+}
+
+/// Has a secret in every kind of value.
+private struct Vault: Workflow {
+    enum Failure: Error, Codable, Equatable, CustomStringConvertible {
+        case refused(String)
+        var description: String { "refused" }
+    }
+    typealias Progress = String
+    static let echo = Update<String, String>("echo")
+    static let content = Query<String>("content")
+
+    func run(_ input: String, _ context: Context<Self>) async throws -> String {
+        guard input == "secret" else { throw Failure.refused(input) }
+        let step = try await context.step("read") { input + " step" }
+        try await context.publish(Self.content, step)
+        try await context.report(step)
+        try await context.answer(Self.echo) { $0 + " answer" }
+        try await context.startChild(Listener.self, step, id: "child")
+        try await context.send(Listener.word, " sent", to: "child")
+        try await context.continueAsNew(try await context.next(Listener.word))
+    }
+}
+
+final class CodecTests: XCTestCase {
+    func testTheClusterSeesNoValue() async throws {
+        try await withTestCluster(Vault(), Listener(), codec: Scrambler()) { node, time in
+            let client = try RaftoralClient(peers: [node.address], codec: Scrambler())
+            let run = try await client.namespace("default")
+                .start(Vault.self, "secret", options: .init(memo: ["note": "secret memo"]))
+            expect(try await run.update(Vault.echo, "secret"), is: "secret answer")
+            expect(try await run.query(Vault.content), is: "secret step")
+            expect(try await run.progress.first { _ in true }, is: "secret step")
+            expect(try await run.memo("note", as: String.self), is: "secret memo")
+            try await time.advance(by: .seconds(1))
+            expect(try await node.workflow(Listener.self, id: "child").result(), is: "secret step sent")
+            let report = try await client.checkReplay(with: Vault())
+            XCTAssertEqual(report.checkedCount, 1)
+            XCTAssertTrue(report.divergences.isEmpty, "\(report.divergences)")
+
+            try await run.send(Listener.word, "secret signal")
+            try await time.advance(by: .seconds(2))
+            do throws(WorkflowRunError<Vault.Failure>) {
+                let result = try await run.result()
+                XCTFail(result)
+            } catch {
+                XCTAssertEqual(error, .failed(.refused("secret signal")))
+            }
+            var count = 0
+            for try await summary in node.workflows() {
+                let stored = try await node.workflow(summary.workflowID, runID: summary.runID, returning: Int.self)
+                    .describe()
+                XCTAssertNil(Data(stored.encoded()).range(of: Data("secret".utf8)), summary.type)
+                count += 1
+            }
+            XCTAssertEqual(count, 3)
+            await client.close()
+        }
+    }
+
+    func testPlainValuesAreReadAndUnreadableOnesStallTheRun() async throws {
+        try await withTestCluster(Listener(), codec: Scrambler()) { node, time in
+            let plain = try RaftoralClient(peers: [node.address])
+            let run = try await plain.start(Listener.self, "plain ", id: "plain")
+            try await run.send(Listener.word, "word")
+            expect(try await node.workflow(Listener.self, id: "plain").result(), is: "plain word")
+            await expectFailure("binary/scrambled") { try await run.result() }
+
+            let stranger = try RaftoralClient(peers: [node.address], codec: Scrambler(encoding: "other"))
+            _ = try await stranger.start(Listener.self, "", id: "input")
+            _ = try await node.start(Listener.self, "", id: "signal")
+            try await stranger.workflow(Listener.self, id: "signal").send(Listener.word, "")
+            try await time.advance(by: .seconds(1))
+            expect(
+                try await node.workflows(status: .running).reduce(into: []) { $0.append($1.stalled) },
+                is: [
+                    "the codec cannot decode the signal \"word\" at position 0: no key for other",
+                    "the codec cannot decode the input: no key for other",
+                ])
+            await plain.close()
+            await stranger.close()
+        }
+    }
+
+    func testACodecHasToNameItsEncoding() async throws {
+        try await withTestCluster(Listener(), codec: Scrambler(encoding: Payload.jsonEncoding)) { node, time in
+            await expectFailure("kept the encoding") { try await node.start(Listener.self, "") }
+            let json = Payload(data: Array("\"text\"".utf8))
+            _ = try await node.startWorkflow(.init(workflowID: "l", type: "Listener", input: json))
+            _ = try await node.signalWorkflow(.init(workflowID: "l", name: "word", value: json))
+            try await time.advance(by: .seconds(1))
+            let stalled = try await node.workflow(Listener.self, id: "l").handle.describe().summary.stalled
+            XCTAssertTrue(stalled.hasPrefix("the codec cannot encode a value"), stalled)
+        }
+    }
+}

@@ -10,8 +10,7 @@ struct Caller {
     static func main() async throws {
         let peers = CommandLine.arguments.dropFirst().compactMap { HostPort($0) }
         guard !peers.isEmpty else { return print("usage: caller HOST:PORT…") }
-        let thread = try LoopThread()
-        let cluster = RaftoralClient(peers: peers, on: thread.loop)
+        let cluster = try RaftoralClient(peers: peers)
 
         // The id makes the workflow easy to find again; a repetition by the same request id starts nothing twice.
         let handle = try await cluster.start(
@@ -22,6 +21,5 @@ struct Caller {
         if let color = try await cluster.get("color") { print("color =", String(decoding: color, as: UTF8.self)) }
 
         await cluster.close()
-        await thread.end()
     }
 }

@@ -59,14 +59,12 @@ struct Shipment: Workflow {
 @main
 struct Orders {
     static func main() async throws {
-        let thread = try LoopThread()
         let configuration = NodeConfiguration(
             address: HostPort(host: "127.0.0.1", port: 0), dataDirectory: "orders-data", bootstrap: true)
-        let node = try await RunningNode.start(configuration, on: thread.loop) { workflows in
-            workflows.register(BuyOrder(shop: Shop()))
-            workflows.register(Shipment())
-        }
+        try await withNode(configuration, workflows: BuyOrder(shop: Shop()), Shipment(), body: order)
+    }
 
+    static func order(at node: RunningNode) async throws {
         print("An order that is approved:")
         let approved = try await node.start(BuyOrder.self, Order(number: 1, cents: 500, items: ["tea", "pot"]))
         try await approved.send(BuyOrder.approval, true)
@@ -78,10 +76,7 @@ struct Orders {
 
         print("One that is cancelled:")
         let cancelled = try await node.start(BuyOrder.self, Order(number: 3, cents: 700, items: ["cup"]))
-        try await cancelled.cancel("the customer changed her mind")
+        try await cancelled.cancel(reason: "the customer changed her mind")
         do { _ = try await cancelled.result() } catch { print("  \(error)") }
-
-        await node.shutdown()
-        await thread.end()
     }
 }

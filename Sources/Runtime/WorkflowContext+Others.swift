@@ -45,7 +45,7 @@ extension WorkflowContext {
     /// Throws `StepFailed` when no other workflow with this id is running.
     @concurrent
     public func send<Value>(_ signal: WorkflowSignal<Value>, _ value: Value, to workflowID: String) async throws {
-        // Texts of the log end there, and the signal would go to another workflow.
+        // The log cannot carry it, and the signal would go to another id.
         guard !workflowID.utf8.contains(0) else { throw WorkflowFailure("a workflow id has a NUL character in it") }
         let payload = try JSON.encode(value)
         let record = try await awaited(.sentSignal, signal.name) { run, epoch, position in

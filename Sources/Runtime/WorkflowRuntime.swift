@@ -82,8 +82,10 @@ public final class WorkflowRuntime {
 
     var codec: (any PayloadCodec)? { registry.codec }
 
-    /// The node takes the run over from an earlier incarnation, which has applied no entry after `index`.
-    package func willClaim(_ run: RunID, executedThrough index: LogIndex) { executedIndexes[run] = index }
+    /// The node takes the run over from an earlier incarnation, which has executed it for no entry after `index`. 0: for none.
+    package func willClaim(_ run: RunID, executedThrough index: LogIndex) {
+        executedIndexes[run] = min(index, executedIndexes[run] ?? index)
+    }
 
     /// What the machine's effects ask of this node. Effects of entries that were applied before this life of the
     /// node owned the run ask nothing.

@@ -22,6 +22,16 @@ private struct Changing: Workflow {
     }
 }
 
+private struct Delayed: Workflow {
+    static let isPatched = Update<Int, Bool>("isPatched")
+
+    func run(_ unused: Int, _ context: Context<Self>) async throws -> Int {
+        let isPatched = try context.patched("new")
+        try await context.answer(Self.isPatched) { _ in isPatched }
+        return 0
+    }
+}
+
 /// The short ways to declare workflows and to run a node.
 final class NodeFormTests: XCTestCase {
     private let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -39,18 +49,20 @@ final class NodeFormTests: XCTestCase {
         }
     }
 
-    func testARunThatWasParkedDuringADeploymentTakesThePatch() async throws {
+    func testRunsThatWereParkedOrDelayedDuringADeploymentTakeThePatch() async throws {
         configuration.limits.workflow.executingRunCountMax = 1
-        try await withNode(configuration, workflows: Changing(isNew: false), logger: logger) { node in
+        try await withNode(configuration, workflows: Changing(isNew: false), Delayed(), logger: logger) { node in
+            _ = try await node.start(Delayed.self, 0, id: "delayed", options: .init(delay: .seconds(86_400)))
             for id in ["parked", "executing"] {
                 let run = try await node.start(Changing.self, 0, id: id)
                 try await wait { try await run.steps == ["word"] }
             }
         }
-        try await withNode(configuration, workflows: Changing(isNew: true), logger: logger) { node in
+        try await withNode(configuration, workflows: Changing(isNew: true), Delayed(), logger: logger) { node in
             let runs = ["parked", "executing"].map { node.workflow(Changing.self, id: $0) }
             try await wait { try await runs[1].handle.describe().summary.epoch == 2 }
             expect(try await runs[0].handle.describe().summary.epoch, is: 1)
+            expect(try await node.workflow(Delayed.self, id: "delayed").update(Delayed.isPatched, 0), is: true)
             for run in runs {
                 try await run.send(Listener.word, "")
                 expect(try await run.result(), is: true)

@@ -80,6 +80,13 @@ final class RunOwnership {
                 if let run = machine.run(id), run.owner == node.id, run.ownerIncarnation != node.incarnation {
                     node.reconcileSoon()
                 }
+            case .execute(let id) where lastIndexOfEarlierIncarnations != nil:
+                // The delay of a run has ended that an earlier incarnation has started.
+                if let run = machine.run(id), run.epoch == 1, run.owner == node.id,
+                    run.ownerIncarnation != node.incarnation
+                {
+                    runtime.willClaim(id, executedThrough: 0)
+                }
             default: continue
             }
         }
@@ -113,7 +120,9 @@ final class RunOwnership {
         isReadingLastIndex = true
         group.readBarrier { [self] result in
             isReadingLastIndex = false
-            if case .success = result { lastIndexOfEarlierIncarnations = group.appliedIndex }
+            // From here on all effects are of later entries.
+            guard case .success = result, machine.runtimeEffects.isEmpty else { return }
+            lastIndexOfEarlierIncarnations = group.appliedIndex
         }
     }
 

@@ -49,7 +49,7 @@ let tests: KeyValuePairs = [
     "Messages": "TestMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages", "Cluster": "", "Engine": "",
     "Runtime": "Engine",
     "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "",
-    "Testing": "",
+    "Testing": "subscription",
     "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
 ]
 
@@ -168,6 +168,8 @@ let package = Package(
         program("caller", "Examples/Caller", "Raftoral"),
         // The program of docs/swift/workflows.md: `swift run orders`.
         program("orders", "Examples/Orders", "Raftoral"),
+        // The program of docs/swift/long-running.md: `swift run subscription`.
+        program("subscription", "Examples/Subscription", "Raftoral"),
         // The program of docs/internals/simulator.md: `swift run transfers`.
         program("transfers", "Examples/Transfers", "Simulator"),
         // What benchmarks and foreign clients call.

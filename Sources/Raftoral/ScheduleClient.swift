@@ -94,8 +94,7 @@ public struct ScheduleClient: Sendable {
         _ id: String, _ type: String, _ input: some Encodable & Sendable, _ spec: ScheduleSpec,
         _ options: ScheduleOptions
     ) throws(WorkflowCallError) -> Temporal.Schedule {
-        let payload: Payload
-        do { payload = try JSON.encode(input) } catch { throw .unreadable("the input: \(error)") }
+        let payload = try client.encode(input, "the input")
         let action = Temporal.NewWorkflowExecutionInfo(
             workflowID: options.workflowID ?? id, workflowType: .init(name: type),
             taskQueue: .init(name: Execution.functionQueue, kind: .normal), input: payload.list)

@@ -235,13 +235,21 @@ final class RandomCommands {
         .start(
             .init(
                 workflowID: workflowID, type: "f", version: 1, input: .null, owner: 1, ownerIncarnation: 1,
-                requestID: one("", "r\(draw(8))"), namespace: one("", "shop")))
+                requestID: one("", "r\(draw(8))"), namespace: one("", "shop"), options: one(nil, options)))
+    }
+
+    private var options: RunOptions {
+        RunOptions(
+            runTimeoutMilliseconds: one(0, 3_000), delayMilliseconds: one(0, 500), idReuse: one(.allow, .reject),
+            idConflict: one(.fail, .useExisting, .terminateExisting))
     }
 
     private func execute(_ run: Execution) -> Command {
         let (id, epoch, position) = (run.id, run.function?.epoch ?? 1, UInt32(run.function?.records.count ?? 0))
         switch draw(8) {
-        case 0: return .end(.init(run: id, epoch: epoch, status: one(.completed, .failed), result: .null, failure: ""))
+        case 0:
+            let next = one(nil, NextRun(type: "f", version: 1, input: .null, unreadPositions: [0, position / 2]))
+            return .end(.init(run: id, epoch: epoch, status: one(.completed, .failed), result: .null, next: next))
         case 1:
             return .timerStart(.init(run: id, epoch: epoch, position: position, key: "k", durationMilliseconds: 700))
         case 2:
@@ -252,7 +260,8 @@ final class RandomCommands {
                 .init(
                     run: id, epoch: epoch, position: position, key: "k", workflowID: one("", workflowID), type: "a",
                     version: one(0, 1), taskQueue: "q", attemptMilliseconds: 3_000, attemptCountMax: 2,
-                    initialBackoffMilliseconds: 100, backoffFactor: 2))
+                    initialBackoffMilliseconds: 100, backoffFactor: 2,
+                    parentEnd: one(.unspecified, .unspecified, .abandon, .cancel), isSignal: draw(4) == 0))
         case 5:
             return .ownerChange(
                 .init(

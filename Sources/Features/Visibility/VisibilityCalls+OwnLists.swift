@@ -32,6 +32,10 @@ extension VisibilityCalls {
             byteCountMax: limits.wire.messageByteCountMax)
         let asked = request.conditions
         search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+            if request.onlyCount {
+                let total = try search.count(.all(condition.conjuncts + asked)).values.reduce(0, +)
+                return ListWorkflowsResponse(count: WorkflowCount(total: UInt64(clamping: total))).encoded()
+            }
             var page = empty
             let token =
                 request.query.isEmpty

@@ -34,6 +34,8 @@ public struct StartOptions: Sendable {
     /// Before the code begins. An update ends it early.
     public var delay: Duration?
     public var idReuse: IDReuse
+    /// A running workflow of the id is terminated, and the new one starts in the same step.
+    public var terminatesRunning: Bool
     /// Values for readers of the run: `memo(_:as:)`.
     public var memo: [String: any Encodable & Sendable]
     /// Values for filters: texts, numbers, booleans, dates, and lists of texts. No codec is applied to them.
@@ -42,23 +44,24 @@ public struct StartOptions: Sendable {
 
     public init(
         timeout: Duration? = nil, runTimeout: Duration? = nil, delay: Duration? = nil, idReuse: IDReuse = .allow,
+        terminatesRunning: Bool = false,
         memo: [String: any Encodable & Sendable] = [:], searchAttributes: [String: any Encodable & Sendable] = [:],
         priority: Priority = Priority()
     ) {
         (self.timeout, self.runTimeout, self.delay, self.idReuse) = (timeout, runTimeout, delay, idReuse)
+        self.terminatesRunning = terminatesRunning
         (self.memo, self.searchAttributes, self.priority) = (memo, searchAttributes, priority)
     }
 }
 
 extension RunOptions {
     /// Nil when all are defaults: such a start works at every protocol level.
-    init?(_ options: StartOptions, terminatesExisting: Bool, for client: some WorkflowClient) throws(WorkflowCallError)
-    {
+    init?(_ options: StartOptions, for client: some WorkflowClient) throws(WorkflowCallError) {
         self.init(
             timeoutMilliseconds: options.timeout.map { max(1, $0.milliseconds) } ?? 0,
             runTimeoutMilliseconds: options.runTimeout.map { max(1, $0.milliseconds) } ?? 0,
             delayMilliseconds: options.delay?.milliseconds ?? 0,
-            idConflict: terminatesExisting ? .terminateExisting : .fail,
+            idConflict: options.terminatesRunning ? .terminateExisting : .fail,
             priorityKey: Int32(clamping: options.priority.key), fairnessKey: options.priority.fairnessKey,
             fairnessWeight: options.priority.fairnessWeight)
         switch options.idReuse {

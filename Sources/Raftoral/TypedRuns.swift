@@ -8,8 +8,6 @@ public enum ExistingRun: Sendable {
     case fail
     /// The call returns that run.
     case attach
-    /// That run is terminated, and the new one starts in the same step.
-    case terminate
 }
 
 /// Why a run of a `Workflow` has no result.
@@ -51,7 +49,7 @@ extension WorkflowClient {
         let request = StartWorkflowRequest(
             workflowID: id, type: W.workflowType, version: W.version, input: try encode(input, "the input"),
             requestID: requestID,
-            options: try RunOptions(options, terminatesExisting: existing == .terminate, for: self))
+            options: try RunOptions(options, for: self))
         do throws(WorkflowCallError) {
             let started = try await startWorkflow(request)
             return StartedWorkflow(client: self, workflowID: started.workflowID, runID: started.runID)

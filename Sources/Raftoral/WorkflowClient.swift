@@ -106,7 +106,7 @@ extension WorkflowClient {
     ) async throws(WorkflowCallError) -> WorkflowHandle<Output> {
         let request = StartWorkflowRequest(
             workflowID: id, type: type, version: version, input: try encode(input, "the input"), requestID: requestID,
-            options: try RunOptions(options, terminatesExisting: false, for: self))
+            options: try RunOptions(options, for: self))
         let started = try await startWorkflow(request)
         return WorkflowHandle(client: self, workflowID: started.workflowID, runID: started.runID)
     }

@@ -59,7 +59,7 @@ final class StartOptionTests: XCTestCase {
             }
             let first = try await start(.reject)
             await expectFailure("is not over") { try await start(.unlessCompleted) }
-            let second = try await start(.allow, .terminate)
+            let second = try await cluster.start(Listener.self, "", id: "l", options: .init(terminatesRunning: true))
             expect(try await first.status, is: .terminated)
             try await second.terminate()
             await expectFailure("does not allow its reuse") { try await start(.reject) }

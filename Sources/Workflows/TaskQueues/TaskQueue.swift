@@ -166,6 +166,8 @@ final class TaskQueue {
             var (best, isReading): (TaskLane?, Bool) = (nil, level.isUnread)
             for lane in level.lanes where lane.taskCount == 0 || best.map({ lane.turn < $0.turn }) ?? true {
                 guard !lane.isEmpty, mayLeave(lane) else { continue }
+                // A key that a new leader has yet to read would lose its turns meanwhile.
+                if lane.taskCount == 0, lane.unread == .first, !level.isCrowded { return nil }
                 if lane.taskCount > 0 { best = lane } else { isReading = true }
             }
             if best != nil || isReading { return best?.entries.first }

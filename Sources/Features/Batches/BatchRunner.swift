@@ -9,7 +9,7 @@ import RaftoralWorkflows
 
 /// Keeps a runner for each running job, as long as this node leads.
 final class BatchRunners: GroupService {
-    private let workflows: Workflows
+    private unowned let workflows: Workflows
     private var runners: [LogIndex: BatchRunner] = [:]
 
     init(_ workflows: Workflows) { self.workflows = workflows }
@@ -28,7 +28,10 @@ final class BatchRunners: GroupService {
         }
     }
 
-    func stop() { for runner in runners.values { runner.restart() } }
+    func stop() {
+        for runner in runners.values { runner.restart() }
+        runners = [:]
+    }
 }
 
 /// Reads the runs of one job page by page, and proposes a step for each. After anything unexpected it forgets what it has read, and

@@ -11,13 +11,14 @@ final class RunCounter: GroupService {
     /// Runs that are counted for a new limit at the same time.
     private static let runCountMax: Int64 = 512
 
-    private let workflows: Workflows
+    private unowned let workflows: Workflows
+    private let group: any Group
     private var isBusy = false
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
 
     func tick() {
-        guard !isBusy, workflows.group.isLeader, workflows.engine.namespaces.mayBeCounting else { return }
+        guard !isBusy, group.isLeader, workflows.engine.namespaces.mayBeCounting else { return }
         for namespace in workflows.engine.namespaces.all {
             guard let limit = namespace.record.queues.first(where: { $0.countingIndex > 0 }) else { continue }
             isBusy = true
@@ -27,7 +28,7 @@ final class RunCounter: GroupService {
     }
 
     private func count(_ limit: QueueSettings, in namespace: Namespace, after last: LogIndex) {
-        let (group, number) = (workflows.group, namespace.number)
+        let number = namespace.number
         // Later runs count by themselves. So does one that continues a run which is not counted yet.
         group.readStore(after: limit.countingIndex, until: nil) { database throws(StorageError) in
             var runs: [LogIndex] = []

@@ -156,6 +156,8 @@ final class DiskTroubleTests: ClusterOfThree {
             if status.code == .resourceExhausted { refusal = status }
         }
         XCTAssertEqual(refusal?.message.contains("is full: free some space"), true, "\(String(describing: refusal))")
+        // The leader whose disk was full first may still be handing over.
+        letTimePass(.seconds(2))
         let terms = machines.map { $0.node?.observedGroups.map(\.term) ?? [] }
         let begin = world.now
         while world.now < begin + .seconds(30) {

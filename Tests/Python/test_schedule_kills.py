@@ -4,15 +4,21 @@ RAFTORAL_SCHEDULES=200 RAFTORAL_SCHEDULE_SECONDS=300 RAFTORAL_SCHEDULE_KILLS=20"
 import collections
 import os
 import random
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
+import pytest
 from nodes import PATIENCE, leader_and_followers, wait_for
 from public_api import Caller
+from test_running_limits import most_at_once
 
 SCHEDULES = int(os.environ.get("RAFTORAL_SCHEDULES", "10"))
 SECONDS = int(os.environ.get("RAFTORAL_SCHEDULE_SECONDS", "12"))
 KILLS = int(os.environ.get("RAFTORAL_SCHEDULE_KILLS", "3"))
+LIMIT = max(2, SCHEDULES // 10)
+COMPLETE = {"command_type": "COMMAND_TYPE_COMPLETE_WORKFLOW_EXECUTION", "complete_workflow_execution_command_attributes": {}}
 
 
 def count(call, query=""):
@@ -24,15 +30,37 @@ def count(call, query=""):
         return -1
 
 
-def test_every_nominal_time_has_exactly_one_run(processes):
+def complete_runs(nodes, number, done):
+    while not done.is_set():
+        call = Caller(nodes[number % len(nodes)])
+        try:
+            if token := call.poll("q").task_token:
+                call("RespondWorkflowTaskCompleted", task_token=token, commands=[COMPLETE])
+        except (grpc.RpcError, ValueError):  # ValueError: the channel of a killed node is closed.
+            time.sleep(0.05)
+
+
+@pytest.fixture
+def nodes(processes):
+    """Three nodes, and workers that complete every run."""
+    nodes, done = processes.cluster(3), threading.Event()
+    for number in range(6):
+        threading.Thread(target=complete_runs, args=(nodes, number, done), daemon=True).start()
+    yield nodes
+    done.set()
+
+
+def test_every_nominal_time_has_exactly_one_run_within_the_limit(processes, nodes):
     seed = int(os.environ.get("RAFTORAL_SEED", random.SystemRandom().randrange(1 << 32)))
     print(f"RAFTORAL_SEED={seed}")
     chance = random.Random(seed)
-    nodes = processes.cluster(3)
+    code, out, err = processes.run("limit", "set", LIMIT, "--type", "T", "--address", nodes[0].address)
+    assert code == 0, out + err
     call = Caller(nodes[0])
     expected = []
     for name in (f"s{number}" for number in range(SCHEDULES)):
         action = {"workflow_id": name, "workflow_type": {"name": "T"}, "task_queue": {"name": "q"}}
+        action["workflow_task_timeout"] = {"seconds": 2}
         schedule = {
             "spec": {"interval": [{"interval": {"seconds": 1}}]},
             "action": {"start_workflow": action},
@@ -54,13 +82,21 @@ def test_every_nominal_time_has_exactly_one_run(processes):
         nodes[nodes.index(victim)] = processes.node("--peers", followers[0].address, port=victim.port).wait_until_running()
 
     call = Caller(nodes[0])
-    wait_for("all runs", lambda: count(call) >= len(expected), PATIENCE + SECONDS)
+    wait_for("all runs", lambda: count(call, "ExecutionStatus = 'Completed'") >= len(expected), PATIENCE + 2 * SECONDS)
     found, token = [], b""
     while token or not found:
         page = call("ListWorkflowExecutions", next_page_token=token)
         found += [run.execution.workflow_id for run in page.executions]
         token = page.next_page_token
     assert collections.Counter(found) == collections.Counter(expected)
+
+    def span(name):
+        """From the first task to the end."""
+        events = call.events(name)
+        return events[1].event_time.ToMilliseconds(), events[-1].event_time.ToMilliseconds()
+
+    with ThreadPoolExecutor(4) as pool:
+        assert most_at_once(pool.map(span, found)) == LIMIT
     for node in nodes:
         for number in range(SCHEDULES):
             info = Caller(node)("DescribeSchedule", schedule_id=f"s{number}").info

@@ -31,8 +31,8 @@ final class SimulatedWorkers {
         workers.map { ($0.host, $0.log.tail) } + [(client.host, client.log.tail)]
     }
 
-    func check(_ node: Node?) {
-        if let node { client.check(node) }
+    func check(_ node: Node) {
+        client.check(node)
     }
 
     func end() {

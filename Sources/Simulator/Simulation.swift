@@ -273,12 +273,13 @@ final class Simulation {
 
     private func checkEnd() {
         guard checker.violation == nil else { return }
-        guard let node = active.first?.node else {
+        // A page with a flipped byte cannot be read, although its node may not have come across it yet.
+        guard let node = active.first(where: { $0 !== damage?.member })?.node else {
             return checker.fail("liveness", "no node is left")
         }
         checker.compareRecords(with: node)
         for client in clients { client.checkWorkflows(node) }
-        workers?.check(active.first?.node)
+        workers?.check(node)
         if let problem = options.endProblem?(effects) { checker.fail("the outside world is right at the end", problem) }
     }
 

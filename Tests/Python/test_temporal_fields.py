@@ -77,7 +77,8 @@ def names_read(message):
     code = written_code()
     # All code can see the request of a start, which the run keeps, and any message within a request.
     if message in RULES.served.values() and message.name != "StartWorkflowExecutionRequest":
-        code = blocks_with("|".join([rf"Temporal\.{message.name}\b", *commands_with(message)]))
+        aliases = [rf"extension {name}\b" for name in re.findall(rf"typealias (\w+) = Temporal\.{message.name}\b", code)]
+        code = blocks_with("|".join([rf"Temporal\.{message.name}\b", *aliases, *commands_with(message)]))
     extensions = blocks_with(rf"extension Temporal\.{message.full_name.partition('.v1.')[2]}\b")
     return {name.lower() for name in re.findall(r"\.(\w+)", code) + re.findall(r"\b(\w+)\b(?!:)", extensions)}
 

@@ -1,9 +1,10 @@
 """Answers and errors have the shape that Temporal's server gives them. Both servers run, and get the same calls.
 
-The scenes are in temporal_scenes.py. A submessage that is missing belongs into `always_sent` of proto/temporal/swift.toml.
+The scenes are in temporal_*scenes.py. A submessage that is missing belongs into `always_sent` of proto/temporal/swift.toml.
 """
 
 import fnmatch
+import importlib
 import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +16,9 @@ from temporal_differences import differences
 from temporal_player import Player, Refusal
 from temporal_program import development_server
 from temporal_scenes import SCENES
+
+# Adds its scenes.
+importlib.import_module("temporal_feature_scenes")
 
 # The differences that are accepted, by reason: patterns for their subjects.
 EXCEPTIONS = {

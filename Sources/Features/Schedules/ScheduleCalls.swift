@@ -101,6 +101,7 @@ struct ScheduleCalls {
             return call.fail(.invalidArgument, "The schedule has no action: name the workflow that it starts.")
         }
         var definition = ScheduleDefinition(spec: .init(), action: action, memo: memo, searchAttributes: attributes)
+        definition.action.taskQueue?.kind = .normal
         do throws(SpecProblem) { definition.spec = try (schedule.spec ?? .init()).canonical() } catch {
             return call.fail(.invalidArgument, error.message)
         }

@@ -6,12 +6,20 @@ import RaftoralTransport
 final class RelayedCall: ServiceCall {
     private let call: any ServiceCall
     let callID: String
+    private(set) var copy: UInt32
     let isForwarded: Bool
 
-    init(_ call: any ServiceCall, id: String, isForwarded: Bool) {
+    init(_ call: any ServiceCall, id: String, copy: UInt32 = 1, isForwarded: Bool) {
         self.call = call
         callID = id
+        self.copy = copy
         self.isForwarded = isForwarded
+    }
+
+    /// The message for the leader. Whoever gets the call after that, this node included, gets a newer copy.
+    func passOn(_ method: String, _ request: [UInt8]) -> ForwardedCall {
+        defer { copy += 1 }
+        return ForwardedCall(method: method, request: request, callID: callID, copy: copy)
     }
 
     var onCancel: (() -> Void)? {

@@ -87,7 +87,7 @@ package final class Router {
         self.limits = limits
         leaderChannels = LeaderChannels(environment: environment, limits: limits.peerWire)
         serve { [unowned self] (call, forwarded: ForwardedCall) in
-            let call = RelayedCall(call, id: forwarded.callID, isForwarded: true)
+            let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
             guard let route = forwardedRoutes[forwarded.method] else {
                 return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
             }
@@ -244,7 +244,7 @@ package final class Router {
         guard !call.isForwarded else { return call.fail(.unavailable, "this node does not lead any more") }
         guard !call.isCancelled else { return }
         guard group.isRunning else { return call.fail(CommandError.shuttingDown) }
-        let call = call.callID.isEmpty ? RelayedCall(call, id: group.makeRequestID(), isForwarded: false) : call
+        let call = call as? RelayedCall ?? RelayedCall(call, id: group.makeRequestID(), isForwarded: false)
         let retry = { [self] in
             _ = environment.clock.schedule(after: .milliseconds(20)) { [self] in
                 if !call.isCancelled { dispatch(call, request, route) }
@@ -253,7 +253,7 @@ package final class Router {
         guard let address = group.leaderAddress else { return retry() }
         let now = environment.clock.now
         let timeout = call.deadline.map { $0 - min($0, now) } ?? .milliseconds(2 * limits.node.pollMilliseconds)
-        let message = ForwardedCall(method: route.method.path, request: request.encoded(), callID: call.callID)
+        let message = call.passOn(route.method.path, request.encoded())
         let forwarded = leaderChannels.call(message, at: address, timeout: max(1, timeout)) { result in
             switch result {
             case .success(let bytes):

@@ -15,6 +15,8 @@ package protocol ServiceCall: AnyObject {
     var isForwarded: Bool { get }
     /// The name that another node has given it; empty for calls that came here.
     var callID: String { get }
+    /// Which of the copies with this `callID` it is, from 1; 0 when that is not known. Only the newest copy's answer reaches the caller.
+    var copy: UInt32 { get }
     /// What clients of Temporal's API say that they can do, in the header `supported-features`.
     var supportedFeatures: String { get }
     /// What clients of Temporal's API call themselves, in the header `client-name`.
@@ -31,6 +33,7 @@ extension ServiceCall {
     package var deadline: Nanoseconds? { nil }
     package var isForwarded: Bool { false }
     package var callID: String { "" }
+    package var copy: UInt32 { 0 }
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }

@@ -26,8 +26,8 @@ final class TaskDispatcherTests: XCTestCase {
             dispatcher.propose(.start(.init(runID: "run of \(workflowID)", request: request))) { _ in }
         }
 
-        func poll(_ queue: String = "q", id: String = "") -> TestCall {
-            let call = TestCall(id: id)
+        func poll(_ queue: String = "q", id: String = "", copy: UInt32 = 0) -> TestCall {
+            let call = TestCall(id: id, copy: copy)
             let key = TaskQueueKey(0, name: queue, kind: .workflow)
             dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "key", isSticky: false))
             return call
@@ -118,6 +118,38 @@ final class TaskDispatcherTests: XCTestCase {
         let again = bench.poll(id: "poll")
         bench.group.commit()
         XCTAssertEqual(try answers(lost, again), ["a", "a"])
+    }
+
+    func test_aDelayedCopyOfAPollDoesNotTakeTheTaskOfANewerOne() throws {
+        for restarts in [false, true] {
+            var bench = Bench(try makeGroup())
+            bench.start("a")
+            bench.group.commit()
+            let answered = bench.poll(id: "poll", copy: 2)
+            bench.group.commit()
+            if restarts {
+                bench.group.save()
+                try bench.group.restart()
+                bench = Bench(bench.group)
+            }
+            let delayed = bench.poll(id: "poll", copy: 1)
+            delayed.cancel()
+            let other = bench.poll()
+            for _ in 0..<3 { bench.group.commit() }
+            XCTAssertEqual(try answers(answered, delayed, other), ["a", "unavailable"])
+            let newer = bench.poll(id: "poll", copy: 3)
+            bench.group.commit()
+            XCTAssertEqual(try answers(newer), ["a"])
+        }
+    }
+
+    func test_aDelayedCopyOfAPollPassesItsTaskOn() throws {
+        let bench = Bench(try makeGroup())
+        let (answered, delayed) = (bench.poll(id: "poll", copy: 2), bench.poll(id: "poll", copy: 1))
+        let others = (bench.poll(), bench.poll())
+        for id in ["a", "b"] { bench.start(id) }
+        for _ in 0..<4 { bench.group.commit() }
+        XCTAssertEqual(try answers(answered, delayed, others.0, others.1), ["a", "unavailable", "b"])
     }
 
     func test_aTaskOfAnEndedRunIsWithdrawn() throws {

@@ -260,8 +260,9 @@ final class TestCall: ServiceCall {
     private(set) var answers: [Result<[UInt8], GRPCStatus>] = []
     let trace: TraceContext? = nil
     let callID: String
+    let copy: UInt32
 
-    init(id: String = "") { callID = id }
+    init(id: String = "", copy: UInt32 = 0) { (callID, self.copy) = (id, copy) }
 
     func respond(_ bytes: [UInt8]) { answers.append(.success(bytes)) }
     func fail(_ status: GRPCStatus) { answers.append(.failure(status)) }

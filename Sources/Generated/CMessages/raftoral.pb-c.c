@@ -4036,7 +4036,7 @@ void   raftoral__end_backup_response__free_unpacked
   assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[4] =
 {
   {
     "method",
@@ -4074,16 +4074,29 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "copy",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedCall, copy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_call__field_indices_by_name[] = {
   2,   /* field[2] = call_id */
+  3,   /* field[3] = copy */
   0,   /* field[0] = method */
   1,   /* field[1] = request */
 };
 static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
 {
@@ -4093,7 +4106,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   "Raftoral__ForwardedCall",
   "raftoral",
   sizeof(Raftoral__ForwardedCall),
-  3,
+  4,
   raftoral__forwarded_call__field_descriptors,
   raftoral__forwarded_call__field_indices_by_name,
   1,  raftoral__forwarded_call__number_ranges,

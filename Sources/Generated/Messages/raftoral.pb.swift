@@ -97,11 +97,14 @@ public struct ForwardedCall: WireMessage {
     public var request: [UInt8]
     /// The same when the call is passed on again, to another leader.
     public var callID: String
+    /// Counts from 1 how often it has been passed on; 0 from nodes of 0.2.0.
+    public var copy: UInt32
 
-    public init(method: String = "", request: [UInt8] = [], callID: String = "") {
+    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0) {
         self.method = method
         self.request = request
         self.callID = callID
+        self.copy = copy
     }
 }
 
@@ -122,13 +125,15 @@ extension ForwardedCall: ProtobufMessage {
         self.init(
             method: try FieldReader.text(raw.pointee.method, "raftoral.ForwardedCall.method"),
             request: FieldReader.bytes(raw.pointee.request),
-            callID: try FieldReader.text(raw.pointee.call_id, "raftoral.ForwardedCall.call_id"))
+            callID: try FieldReader.text(raw.pointee.call_id, "raftoral.ForwardedCall.call_id"),
+            copy: raw.pointee.copy)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.method = writer.text(self.method)
         raw.pointee.request = writer.bytes(self.request)
         raw.pointee.call_id = writer.text(self.callID)
+        raw.pointee.copy = self.copy
     }
 }
 

@@ -1,11 +1,12 @@
 import DequeModule
 import RaftoralBase
+import RaftoralRouter
 import RaftoralTemporalMessages
 
-/// Which tasks polls have got lately, by the ids that polls keep when they are passed on to another leader. A poll that comes again
-/// has not heard of its task.
+/// Which tasks polls have got lately, by the ids that polls keep when they are passed on to another leader. A newer copy of a
+/// poll has not heard of its task. An older copy was delayed on its way, and the worker may be executing the task.
 struct RecentTasks {
-    private var tasks: [String: (token: TaskToken, time: Nanoseconds)] = [:]
+    private var tasks: [String: (token: TaskToken, copy: UInt32, time: Nanoseconds)] = [:]
     private var arrivals: Deque<(time: Nanoseconds, poll: String)> = []
 
     /// How long the leader remembers the task of a forwarded poll: longer than it takes to notice a dead connection.
@@ -13,19 +14,25 @@ struct RecentTasks {
     /// Tasks that the leader remembers for polls that are forwarded again.
     static let countMax = 100_000
 
-    /// The id of the poll for which a task was handed out; empty when it cannot be passed on.
+    /// The poll for which a task was handed out; empty when it cannot be passed on.
     static func poll(of requestID: String) -> String {
-        requestID.firstIndex(of: "/").map { String(requestID[..<$0]) } ?? ""
+        requestID.lastIndex(of: "/").map { String(requestID[..<$0]) } ?? ""
     }
 
-    mutating func add(_ token: TaskToken, of poll: String, now: Nanoseconds) {
-        guard !poll.isEmpty else { return }
-        tasks[poll] = (token, now)
-        arrivals.append((now, poll))
+    mutating func add(_ token: TaskToken, of poll: PollCopy, now: Nanoseconds) {
+        guard !poll.id.isEmpty, !isOutdated(poll) else { return }
+        tasks[poll.id] = (token, poll.copy, now)
+        arrivals.append((now, poll.id))
         forget(now: now)
     }
 
-    mutating func take(_ poll: String) -> TaskToken? { tasks.removeValue(forKey: poll)?.token }
+    /// A newer copy has got a task, so nobody waits for this one.
+    func isOutdated(_ poll: PollCopy) -> Bool { !poll.id.isEmpty && poll.copy < tasks[poll.id]?.copy ?? 0 }
+
+    /// The task that the poll has not heard of.
+    mutating func take(_ poll: PollCopy) -> TaskToken? {
+        isOutdated(poll) ? nil : tasks.removeValue(forKey: poll.id)?.token
+    }
 
     mutating func forget(now: Nanoseconds) {
         while let first = arrivals.first,
@@ -36,4 +43,22 @@ struct RecentTasks {
             arrivals.removeFirst()
         }
     }
+}
+
+/// One of the copies of a poll that a node has passed on.
+struct PollCopy {
+    /// Empty when the poll cannot be passed on.
+    let id: String
+    let copy: UInt32
+
+    init(_ call: any ServiceCall) { (id, copy) = (call.callID, call.copy) }
+
+    /// Entries of 0.2.0 have only the id.
+    init(_ text: String) {
+        let end = text.firstIndex(of: "/") ?? text.endIndex
+        (id, copy) = (String(text[..<end]), UInt32(text[end...].dropFirst()) ?? 0)
+    }
+
+    /// Nodes of 0.2.0 read up to the slash.
+    var text: String { "\(id)/\(copy)" }
 }

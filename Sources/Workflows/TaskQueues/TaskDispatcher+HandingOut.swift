@@ -20,7 +20,7 @@ extension TaskDispatcher {
     /// there.
     private func requestID(for poller: Poller) -> String {
         let id = node.makeRequestID()
-        return poller.call.callID.isEmpty ? id : poller.call.callID + "/" + id
+        return poller.call.callID.isEmpty ? id : PollCopy(poller.call).text + "/" + id
     }
 
     // MARK: - By a command of its own
@@ -200,6 +200,9 @@ extension TaskDispatcher {
         switch offered.removeValue(forKey: requestID) {
         case .waiting(let poller)? where poller.call.isCancelled:
             if !injectedBugs.contains(.keepsTasksOfDeadPolls) { requeue(token) }
+        case .waiting(let poller)? where recentTasks.isOutdated(PollCopy(poller.call)):
+            requeue(token)
+            sendToLeader(poller)
         // The same entry, or one that was applied with it, may have ended the task.
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
@@ -210,10 +213,11 @@ extension TaskDispatcher {
 
     /// Another node has handed the task out. If this one leads by now, the poll may have come here already.
     private func claim(_ token: TaskToken, _ requestID: String) {
-        let poll = RecentTasks.poll(of: requestID)
-        guard !poll.isEmpty else { return }
+        let poll = PollCopy(RecentTasks.poll(of: requestID))
+        guard !poll.id.isEmpty else { return }
         for queue in queues.values {
-            guard let poller = queue.pollers.first(where: { $0.call.callID == poll }) else { continue }
+            let waiting = queue.pollers.first { $0.call.callID == poll.id && $0.call.copy >= poll.copy }
+            guard let poller = waiting else { continue }
             remove(poller)
             return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
         }
@@ -247,8 +251,9 @@ extension TaskDispatcher {
         poller.timer?.cancel()
         if isLeading {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
-            if let other = recentTasks.take(poller.call.callID), other != token { requeue(other) }
-            recentTasks.add(token, of: poller.call.callID, now: now)
+            let poll = PollCopy(poller.call)
+            if let other = recentTasks.take(poll), other != token { requeue(other) }
+            recentTasks.add(token, of: poll, now: now)
         }
         poller.call.respond(answer)
         return true

@@ -42,7 +42,7 @@ final class TaskDispatcher {
 
     /// Every node notes the tasks of forwarded polls, because it may be the next leader. The store has those of earlier entries.
     func takeHandOuts() {
-        for handOut in machine.handOuts { recentTasks.add(handOut.token, of: handOut.poll, now: now) }
+        for handOut in machine.handOuts { recentTasks.add(handOut.token, of: PollCopy(handOut.poll), now: now) }
         machine.handOuts = []
     }
 
@@ -82,7 +82,7 @@ final class TaskDispatcher {
         return old.flatMap(\.pollers)
     }
 
-    private func sendToLeader(_ poller: Poller) {
+    func sendToLeader(_ poller: Poller) {
         poller.timer?.cancel()
         poller.call.fail(.unavailable, "another node leads: ask again")
     }
@@ -210,10 +210,10 @@ final class TaskDispatcher {
 
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
-        if let token = recentTasks.take(poller.call.callID) {
+        if let token = recentTasks.take(PollCopy(poller.call)) {
             return reclaim(token, for: poller) { [weak self] in self?.poll(poller, ratePerSecond: ratePerSecond) }
         }
-        guard isLeading else { return sendToLeader(poller) }
+        guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return sendToLeader(poller) }
         guard pollerCount < node.limits.node.pollCountMax else {
             return poller.call.fail(
                 .resourceExhausted,
@@ -276,7 +276,7 @@ final class TaskDispatcher {
         guard !poller.call.isCancelled else { return }
         guard isLeading else { return sendToLeader(poller) }
         // A former leader has handed it a task, as was learned while it was in no queue.
-        if let token = recentTasks.take(poller.call.callID) {
+        if let token = recentTasks.take(PollCopy(poller.call)) {
             return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
         }
         guard !poller.isOverdue else { return poller.call.respond([]) }

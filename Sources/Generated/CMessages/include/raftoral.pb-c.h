@@ -208,10 +208,14 @@ struct  Raftoral__ForwardedCall
    * the same when the call is passed on again, to another leader
    */
   char *call_id;
+  /*
+   * counts from 1 how often it has been passed on; 0 from nodes of 0.2.0
+   */
+  uint32_t copy;
 };
 #define RAFTORAL__FORWARDED_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_call__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__ForwardedAnswer

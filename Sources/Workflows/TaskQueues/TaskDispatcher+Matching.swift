@@ -100,7 +100,7 @@ extension TaskDispatcher {
 
     // MARK: - Runs that wait for a limit
 
-    /// No worker polls these queues, so a new leader adds them to the queues that it checks on each tick.
+    /// No worker polls these queues, so a new leader checks them at its next tick.
     func resumeAdmissions() {
         for namespace in engine.namespaces.all {
             for type in namespace.slotCounts.waiting.keys.ordered() {

@@ -23,7 +23,8 @@ let imports: KeyValuePairs = [
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
     "Workflows":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
-    "Features": "Storage Transport Protobuf Messages TemporalMessages Model Engine Router Cluster Workflows",
+    "Features":
+        "Storage Transport Protobuf Messages TemporalMessages ClusterClient Model Engine Router Cluster Workflows",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",

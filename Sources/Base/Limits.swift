@@ -318,6 +318,10 @@ public struct NodeLimits: Sendable {
     public var queuedTaskCountMax = 100_000
     /// A list or count ends after this time, unless its caller's deadline comes earlier.
     public var listMillisecondsMax: UInt64 = 60_000
+    /// How long a node waits for the leader and the other members when it is asked for the status of the cluster.
+    public var surveyMilliseconds: UInt64 = 1_000
+    /// How often the leader looks for stuck workflows, for its log and its metrics.
+    public var problemCheckMilliseconds: UInt64 = 10_000
     /// Timers that a leader fires at the same time.
     public var timerBatchCountMax = 1024
     /// How much faster or slower than true time the cluster's time may pass while it approaches the time of day.

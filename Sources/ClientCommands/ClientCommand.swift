@@ -147,7 +147,7 @@ extension ClientOptions {
         loop.run()
         loop.close()
         if let failure = outcome.failure {
-            Console.fail(failure.text)
+            if !failure.text.isEmpty { Console.fail(failure.text) }
             throw ExitCode(failure.exit.rawValue)
         }
     }

@@ -33,11 +33,17 @@ package enum ClusterCommands {
         private func show(_ asked: ClusterStatusResponse, _ client: ClusterClient) async {
             var rows: [[String]] = []
             var problems = DiskProblems(asked)
+            var answering: Set<NodeID> = []
             for member in asked.members {
                 let own = await ownStatus(of: member, asked, client)
-                if let own { problems.add(own) }
+                if let own {
+                    problems.add(own)
+                    answering.insert(own.nodeID)
+                }
                 for group in asked.groups { rows.append(row(member, group, own: own, asked)) }
             }
+            let hasLeaders = asked.groups.allSatisfy { $0.leaderNodeID != .none }
+            Console.show(asked.verdict(answering: answering, hasLeader: hasLeaders).verdict)
             Console.show("cluster \(asked.clusterID), asked node \(asked.nodeID) at \(asked.address)")
             Console.table(
                 ["ID", "ADDRESS", "GROUP", "ROLE", "MEMBER", "LAST CONTACT", "TERM", "APPLIED", "DIGEST"], rows)

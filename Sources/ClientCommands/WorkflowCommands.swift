@@ -90,17 +90,27 @@ package enum WorkflowCommands {
                 WorkflowServicePath.describe,
                 DescribeWorkflowRequest(workflowID: id, runID: try parseRun(run), namespace: scope.namespace),
                 DescribeWorkflowResponse.self)
+            let waits = await client.waits(of: [answer.summary], in: scope.namespace)
             switch options.output {
-            case .json: Console.json(WorkflowView(answer))
-            case .table: show(answer)
+            case .json: Console.json(WorkflowView(answer, waits[answer.summary]))
+            case .table: show(answer, waits)
             }
         }
 
-        private func show(_ answer: DescribeWorkflowResponse) {
+        private func show(_ answer: DescribeWorkflowResponse, _ waits: Waits) {
             let summary = answer.summary
             Console.show("\(summary.workflowID), run \(summary.runID): \(summary.type) v\(summary.version)")
             Console.show("status \(summary.status), owner node \(summary.ownerNodeID), epoch \(summary.epoch)")
             if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }
+            let end =
+                summary.status.isEnded ? ", took \(age(summary.startedMilliseconds, summary.endedMilliseconds))" : ""
+            Console.show("started \(age(summary.startedMilliseconds, waits.nowMilliseconds)) ago\(end)")
+            if let wait = waits[summary] {
+                Console.show(wait.isStuck ? "stuck: \(wait.summary)" : "waits for \(waits.text(of: wait))")
+                for remedy in [wait.remedy] + wait.stuckChildren.map(\.remedy) where !remedy.isEmpty {
+                    Console.show("  → \(remedy)")
+                }
+            }
             if let trace = answer.trace { Console.show("trace \(trace.traceID), started by span \(trace.parentID)") }
             Console.show("input \(answer.input.map(payloadText) ?? "-")")
             if summary.status.isEnded {
@@ -130,26 +140,32 @@ package enum WorkflowCommands {
         @Option(
             name: .shortAndLong, help: "Only runs that match this list filter of Temporal. Running ones come first.")
         var query: String = ""
+        @Flag(help: "Only runs that are stuck.") var stuck = false
         @Option(help: "The number of workflows on a page, up to 1000.") var limit: UInt32 = 100
         @Option(help: "The page to show, as the previous page prints it.") var page: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let reasons = "RaftoralWaitReason IN ('NoWorker', 'WorkflowTaskFails', 'ActivityFails', 'Backlog', 'Limit')"
+            let query = !stuck ? query : query.isEmpty ? reasons : "\(reasons) AND (\(query))"
             let answer = try await client.call(
                 WorkflowServicePath.list,
                 ListWorkflowsRequest(
                     type: type, status: status, pageSize: limit, pageToken: page, namespace: scope.namespace,
                     query: query),
                 ListWorkflowsResponse.self)
+            let waits = await client.waits(of: answer.workflows, in: scope.namespace)
             if options.output == .json {
                 return Console.json(
-                    ListView(workflows: answer.workflows.map(SummaryView.init), nextPage: answer.nextPageToken))
+                    ListView(
+                        workflows: answer.workflows.map { SummaryView($0, waits[$0]) }, nextPage: answer.nextPageToken))
             }
             Console.table(
-                ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS"],
+                ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS", "AGE", "WAITS FOR"],
                 answer.workflows.map {
                     [
                         $0.workflowID, "\($0.runID)", "\($0.type) v\($0.version)", "\($0.status)", "\($0.ownerNodeID)",
-                        "\($0.checkpointCount)",
+                        "\($0.checkpointCount)", age($0.startedMilliseconds, waits.nowMilliseconds),
+                        waits[$0].map(waits.text) ?? "",
                     ]
                 })
             if !answer.nextPageToken.isEmpty { Console.out("more: --page \(answer.nextPageToken)") }

@@ -38,8 +38,10 @@ struct SummaryView: Encodable {
     var endedMilliseconds: Int64
     var checkpointCount: UInt32
     var stalled: String
+    var wait: WaitView?
 
-    init(_ summary: WorkflowSummary) {
+    init(_ summary: WorkflowSummary, _ wait: RunWait?) {
+        self.wait = wait.map(WaitView.init)
         workflowID = summary.workflowID
         runID = summary.runID.description
         type = summary.type
@@ -80,8 +82,8 @@ struct WorkflowView: Encodable {
     var cancelReason: String
     var checkpoints: [Checkpoint]
 
-    init(_ answer: DescribeWorkflowResponse) {
-        summary = SummaryView(answer.summary)
+    init(_ answer: DescribeWorkflowResponse, _ wait: RunWait?) {
+        summary = SummaryView(answer.summary, wait)
         input = answer.input.map(payloadText)
         inputJSON = EmbeddedJSON(answer.input)
         result = answer.result.map(payloadText)

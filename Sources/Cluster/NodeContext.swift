@@ -19,6 +19,9 @@ package final class NodeContext {
     package let log: RateLimitedLogger
     package var random: SeededRandom
     package internal(set) var phase = Phase.running
+    package internal(set) var history = NodeHistory()
+    /// The memory of the process; 0 when it is not known.
+    package var residentByteCount: () -> UInt64 = { 0 }
     let metrics = NodeMetrics()
     /// Of the newest proposal, to whichever group.
     var proposalSequence: UInt64 = 0

@@ -50,7 +50,8 @@ struct RaftoralCommand: ParsableCommand {
             """,
         version: Version.text,
         subcommands: [
-            ServeCommand.self, WorkflowCommand.self, ScheduleCommand.self, BatchCommand.self, QueueCommand.self,
+            ServeCommand.self, StatusCommand.self, WorkflowCommand.self, ScheduleCommand.self, BatchCommand.self,
+            QueueCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
         ],

@@ -243,6 +243,8 @@ extension ExecutionMachine {
             return .done
         case .park(let park):
             return update(try task(park.run), &change) { run, _ in run.park(at: park.eventCount) }
+        case .reportTrouble(let report):
+            return update(try task(report.run), &change) { run, change in run.apply(report, change) }
         case .delete(let deletion):
             try apply(deletion, &change)
             return .done

@@ -25,6 +25,8 @@ public struct Rules: Equatable, Sendable {
     public var carriesQueries: Bool { isLevel7 }
     /// A run whose commands do not fit into a request is terminated. Before: its task failed without end.
     var terminatesOversizedTasks: Bool { isLevel7 }
+    /// A run remembers why its code fails.
+    var recordsTroubles: Bool { isLevel7 }
 
     // MARK: - Level 7: space
 

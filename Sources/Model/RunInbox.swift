@@ -31,6 +31,8 @@ struct RunInbox {
         return position
     }
 
+    var firstAwaitedName: String? { waits.first?.name }
+
     func firstWait(for kind: HistoryEventKind, _ name: String) -> Int? {
         waits.firstIndex { $0.kind == kind && $0.name.isExactly(name) }
     }

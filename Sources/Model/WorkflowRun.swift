@@ -201,6 +201,9 @@ extension WorkflowRun {
     /// The variable by which a function reports its progress.
     package static let progressKey = "progress"
 
+    /// The name of a signal or an update that the function waits for.
+    package var awaitedMessage: String? { inbox.firstAwaitedName }
+
     /// What the function has reported last. Nil: nothing.
     package var progress: HistoryEvent? { progressPosition.flatMap { record(at: $0) } ?? lastValues[Self.progressKey] }
 

@@ -20,6 +20,7 @@ public final class Node {
         QueueManagement.self,
         Batches.self,
         Schedules.self,
+        Diagnosis.self,
         LegacyState.self,
     ]
 
@@ -103,6 +104,7 @@ public final class Node {
     public func collect(into exposition: inout Exposition) { cluster.collect(into: &exposition) }
 
     package var loopOccupant: @Sendable () -> LoopOccupant? { workflows.loopOccupant }
+    package var context: NodeContext { cluster.node }
     package var memberList: MemberList { cluster.memberList }
 }
 

@@ -126,6 +126,7 @@ public final class RunningNode: WorkflowClient {
                     configuration, environment: security.environment, registry: workflows, logger: logger,
                     report: report)
                 node.onStop = onStop
+                node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
                 security.warnIfOpen(configuration.address)
                 return .success(RunningNode(node, admin, security, files, loop, logger, workflows.codec))

@@ -32,12 +32,9 @@ public enum ProcessMetrics {
             exposition.counter(
                 "process_cpu_seconds_total", "User and system CPU time of this process.", seconds + microseconds / 1e6)
         }
-        if let memory = text(of: "/proc/self/statm")?.split(separator: " "), memory.count > 1,
-            let size = UInt64(memory[0]), let resident = UInt64(memory[1])
-        {
-            let page = UInt64(max(1, sysconf(Int32(_SC_PAGESIZE))))
-            exposition.gauge("process_virtual_memory_bytes", "Virtual memory of this process.", size * page)
-            exposition.gauge("process_resident_memory_bytes", "Resident memory of this process.", resident * page)
+        if let (size, resident) = byteCounts {
+            exposition.gauge("process_virtual_memory_bytes", "Virtual memory of this process.", size)
+            exposition.gauge("process_resident_memory_bytes", "Resident memory of this process.", resident)
         }
         var limit = rlimit()
         if getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
@@ -49,6 +46,14 @@ public enum ProcessMetrics {
         if let start = startSeconds {
             exposition.gauge("process_start_time_seconds", "When this process began, in Unix time.", start)
         }
+    }
+
+    package static var byteCounts: (virtual: UInt64, resident: UInt64)? {
+        guard let pages = text(of: "/proc/self/statm")?.split(separator: " "), pages.count > 1,
+            let size = UInt64(pages[0]), let resident = UInt64(pages[1])
+        else { return nil }
+        let page = UInt64(max(1, sysconf(Int32(_SC_PAGESIZE))))
+        return (size * page, resident * page)
     }
 
     private static func descriptorCount() -> Int? {

@@ -9,6 +9,7 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
     var onCancel: (() -> Void)?
     private(set) var isCancelled = false
     let trace: TraceContext?
+    var timer: (any ScheduledTimer)?
     private let completion: (Answer) -> Void
 
     init(trace: TraceContext?, completion: @escaping (Answer) -> Void) {
@@ -36,6 +37,7 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
         guard !isCancelled else { return }
         isCancelled = true
         onCancel = nil
+        timer.take()?.cancel()
         completion(answer)
     }
 }

@@ -189,28 +189,39 @@ package final class Router {
         return refusal(of: call, method, in: namespace) == nil
     }
 
+    /// Whether the caller has the role in the namespace; for the whole cluster, if that is nil.
+    package func caller(of call: any ServiceCall, has role: Method.Role, in namespace: String?) -> Bool {
+        guard let access, let call = call as? UnaryCall else { return true }
+        return access.refusal(of: call.caller, needing: role, in: namespace.map { .namespace($0) } ?? .cluster) == nil
+    }
+
     // MARK: - Calls
 
     /// A call within the process. It needs no role. Cancelling the task cancels it.
     package func call<Request: MethodRequest>(
         _ request: Request, trace: TraceContext? = nil, timeout: Nanoseconds? = nil
     ) async throws(GRPCStatus) -> Request.Answer {
+        try await environment.executor.outcome { call(request, trace: trace, timeout: timeout, completion: $0) }.get()
+    }
+
+    /// The same with a callback. Returns what cancels it.
+    @discardableResult
+    package func call<Request: MethodRequest>(
+        _ request: Request, trace: TraceContext? = nil, timeout: Nanoseconds?,
+        completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
+    ) -> () -> Void {
         guard let route = routes[ObjectIdentifier(Request.self)] else {
-            throw GRPCStatus(.unimplemented, "this node does not serve \(Request.methodPath)")
+            completion(.failure(GRPCStatus(.unimplemented, "this node does not serve \(Request.methodPath)")))
+            return {}
         }
-        var timer: (any ScheduledTimer)?
-        defer { timer?.cancel() }
-        let answer = await environment.executor.outcome { completion in
-            let call = LocalCall<Request.Answer>(trace: trace, completion: completion)
-            dispatch(call, request, unsafeDowncast(route, to: Route<Request>.self))
-            timer = timeout.map { timeout in
-                environment.clock.schedule(after: timeout) {
-                    call.giveUp(GRPCStatus(.deadlineExceeded, "not within \(timeout / 1_000_000) ms"))
-                }
+        let call = LocalCall<Request.Answer>(trace: trace, completion: completion)
+        call.timer = timeout.map { timeout in
+            environment.clock.schedule(after: timeout) {
+                call.giveUp(GRPCStatus(.deadlineExceeded, "not within \(timeout / 1_000_000) ms"))
             }
-            return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
         }
-        return try answer.get()
+        dispatch(call, request, unsafeDowncast(route, to: Route<Request>.self))
+        return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }
 
     private func dispatch<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {

@@ -243,6 +243,8 @@ final class RunExecution {
         continuation.resume()
     }
 
+    func report(_ trouble: RunTrouble?, at position: UInt32) { runtime.onTrouble?(run, position, trouble) }
+
     /// Stops here until a human has looked: the code cannot continue from what is recorded.
     func stall(_ reason: String) {
         guard isRunning else { return }

@@ -281,7 +281,11 @@ public class WorkflowContext: @unchecked Sendable {
         var token = StepToken(run: execution.id, position: position, epoch: execution.epoch, attempt: 1)
         let beginning = execution.runtime.clock.now
         execution.openBodyCount += 1
-        defer { execution.openBodyCount -= 1 }
+        var isReported = false
+        defer {
+            execution.openBodyCount -= 1
+            if isReported, Task.isCancelled, execution.isRunning { execution.report(nil, at: position) }
+        }
         while true {
             do {
                 let value = try await perform(token)
@@ -302,6 +306,14 @@ public class WorkflowContext: @unchecked Sendable {
                 if isFinal || token.attempt >= retry.attemptCountMax || isLate == true || isCancelled(execution) {
                     return Outcome(
                         value: typed, failure: execution.runtime.bounded(describe(error)), attempt: token.attempt)
+                }
+                // Each report is an entry of the log, so they become rare.
+                if token.attempt >= 2, token.attempt.nonzeroBitCount == 1 {
+                    let trouble = RunTrouble(
+                        step: name.isEmpty ? "step" : name, failureCount: token.attempt,
+                        errorType: "\(type(of: error))", message: describe(error))
+                    execution.report(trouble, at: position)
+                    isReported = true
                 }
                 execution.openBodyCount -= 1
                 defer { execution.openBodyCount += 1 }

@@ -11,6 +11,18 @@ public enum ProposalOutcome: Equatable, Sendable {
     case failed(CommandError)
 }
 
+/// Why a run does not advance on its owner, although it has not stalled.
+package struct RunTrouble {
+    /// Empty: the node lacks the code of the run.
+    package var step = ""
+    package var failureCount: UInt32 = 1
+    package var errorType = ""
+    package var message: String
+
+    /// The place of a trouble that belongs to no step.
+    static let noPosition = UInt32.max
+}
+
 /// Executes the runs that this life of this node owns. Confined to the loop.
 ///
 /// It follows the machine: whatever effects say, what it does depends on what the machine holds when it is notified. So it
@@ -45,6 +57,8 @@ public final class WorkflowRuntime {
     public var onMessage: ((RunID, String) -> Void)?
     /// Hears of each run that has lost its place while it only waits.
     public var onPark: ((RunID) -> Void)?
+    /// Hears of the trouble at a position of a run, and with nil of its end, unless a record at the position ends it.
+    package var onTrouble: ((WorkflowRun, _ position: UInt32, RunTrouble?) -> Void)?
     /// Hears when runs begin to wait because as many execute as may.
     public var onFull: (() -> Void)?
     /// Hears of calls of a context that did nothing, because they were made where they cannot be.
@@ -131,7 +145,12 @@ public final class WorkflowRuntime {
         change(&registry)
         let waiting = unregistered.ordered()
         unregistered.removeAll()
-        for run in waiting { enqueue(run) }
+        for id in waiting {
+            if let run = runs.run(id), registry.definition(type: run.type, version: run.version) != nil {
+                onTrouble?(run, RunTrouble.noPosition, nil)
+            }
+            enqueue(id)
+        }
         startQueued()
     }
 
@@ -209,7 +228,10 @@ public final class WorkflowRuntime {
             guard let run = runs.run(id), isMine(run), executions[id] == nil else { continue }
             guard let definition = registry.definition(type: run.type, version: run.version) else {
                 unregistered.insert(id)
-                if let reason = waitingReason(of: id) { log(id, reason) }
+                if let reason = waitingReason(of: id) {
+                    log(id, reason)
+                    onTrouble?(run, RunTrouble.noPosition, RunTrouble(message: reason))
+                }
                 continue
             }
             let execution = RunExecution(

@@ -50,6 +50,15 @@ public final class MetricsRegistry: @unchecked Sendable {
         return MetricHistogram(bounds: bounds)
     }
 
+    /// Of its first labels. Nil: nobody has made it.
+    package func value(ofGauge name: String) -> Double? {
+        if case .gauge(let gauge)? = lock.withLock({ families[name]?.metrics.first?.metric }) {
+            gauge.value
+        } else {
+            nil
+        }
+    }
+
     /// Adds everything that is registered.
     public func collect(into exposition: inout Exposition) {
         let known = lock.withLock { order.compactMap { name in families[name].map { (name, $0) } } }

@@ -22,6 +22,7 @@ package final class Workflows: GroupService {
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
+    private weak var router: Router?
 
     package init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
         (self.group, node, self.machine, self.registry) = (group, group.node, machine, registry)
@@ -43,6 +44,11 @@ package final class Workflows: GroupService {
 
     /// Serves both APIs.
     package func register(on router: Router) {
+        self.router = router
+        router.serve { [self] (call, request: GetPollersRequest) in
+            let name = request.detailedNamespace
+            call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
+        }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
         router.catchUp = { [self] call, body in read(for: call) { _ in body() } }
         router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }
@@ -99,6 +105,13 @@ package final class Workflows: GroupService {
         }
     }
 
+    /// Gives `completion` nil when no leader answers within `node.surveyMilliseconds`.
+    package func askForPollers(detailing namespace: String = "", completion: @escaping (GetPollersResponse?) -> Void) {
+        guard group.leader != .none, let router else { return completion(nil) }
+        let timeout = Nanoseconds.milliseconds(node.limits.node.surveyMilliseconds)
+        router.call(GetPollersRequest(detailedNamespace: namespace), timeout: timeout) { completion(try? $0.get()) }
+    }
+
     /// The newest one of a Swift workflow that this node has.
     package func highestVersion(of type: String) -> UInt32? { registry.highestVersion(of: type) }
 
@@ -119,9 +132,24 @@ package final class Workflows: GroupService {
         guard !machine.effects.isEmpty else { return }
         var effects = machine.effects.take()
         dispatcher.handle(effects)
+        if group.isLeader { for case .closed(let index) in effects { logFailure(of: index) } }
         runs.waiters.handle(effects)
         deadlines.advanceDueRuns()
         machine.effects.release(&effects)
+    }
+
+    /// The owner of a Swift run logs its failure.
+    private func logFailure(of index: LogIndex) {
+        guard let run = engine.cache[index], run.state.status == .failed || run.state.status == .timedOut,
+            !run.isFunction, group.milliseconds &- run.state.closedMilliseconds < RunOwnership.recentFailureMilliseconds
+        else { return }
+        node.log(
+            .warning, "a workflow has failed",
+            [
+                "namespace": "\(run.namespace)", "workflow": "\(run.request.workflowID)", "run": "\(run.state.runID)",
+                "type": "\(run.request.workflowType?.name ?? "")", "status": "\(run.state.status.workflowStatus)",
+                "reason": "\((run.outline?.failure ?? "").prefix(500))",
+            ])
     }
 
     package func didTurn() { runs.loader.didTurn() }

@@ -18,6 +18,8 @@ package protocol Group: AnyObject {
     var protocolLevel: UInt32 { get }
     /// False while a full disk keeps commands out.
     var takesCommands: Bool { get }
+    /// What is wrong with this node's disk; nil when it is healthy.
+    var diskProblem: String? { get }
     /// Of this node's proposals that are not applied yet.
     var proposalCount: Int { get }
 

@@ -32,6 +32,7 @@ final class LocalGroup: Group, RoutedGroup {
     var appliedIndex: LogIndex { raft.appliedIndex }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
     var takesCommands: Bool { disk.fullDisk(of: raft) == nil }
+    var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count }
     var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
     var isRemoved: Bool { peers.membership.isRemoved(node.id) }

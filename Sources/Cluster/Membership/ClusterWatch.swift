@@ -1,7 +1,7 @@
 import Logging
 import RaftoralBase
 
-/// Logs changes of leaders, and members that stop answering. Each change is logged once.
+/// Logs changes of leaders, and members that stop answering. Each change is logged once, and noted for the page.
 final class ClusterWatch {
     private let node: NodeContext
     private let groups: [RaftGroup]
@@ -13,6 +13,7 @@ final class ClusterWatch {
     private var leaderless: Set<GroupID> = []
     /// Members that were reported not to answer.
     private var silent: Set<NodeID> = []
+    private var members: [NodeID] = []
 
     init(node: NodeContext, groups: [RaftGroup], peers: PeerTable) {
         self.node = node
@@ -24,9 +25,20 @@ final class ClusterWatch {
     func watch(_ now: Nanoseconds) {
         guard node.phase == .running else { return }
         for group in groups { watchLeader(of: group, now) }
+        watchMembers()
         // Only leaders hear of everybody, and a new one has heard of nobody yet.
         let patience = Nanoseconds.milliseconds(node.limits.node.ownerFailureMilliseconds)
         if groups.contains(where: { $0.isLeader && now >= $0.leadingSince + patience }) { watchPeers(now) }
+    }
+
+    private func note(_ text: String) { node.history.add(text, at: node.clock.wallMilliseconds) }
+
+    private func watchMembers() {
+        let present = peers.membership.state.members.lazy.map(\.nodeID)
+        guard !present.elementsEqual(members) else { return }
+        for new in present where !members.isEmpty && !members.contains(new) { note("Node \(new) has joined.") }
+        for old in members where !present.contains(old) { note("Node \(old) was removed.") }
+        members = Array(present)
     }
 
     private func watchLeader(of group: RaftGroup, _ now: Nanoseconds) {
@@ -36,6 +48,9 @@ final class ClusterWatch {
         let former = leaders[group.id]
         leaders[group.id] = leader
         let details = described(leader).merging(["group": "\(group.id)", "term": "\(group.core.term)"]) { $1 }
+        if group.id != .membership, former != leader || leaderless.contains(group.id) {
+            note("Node \(leader) leads\(former.map { $0 == leader ? " again" : ", after node \($0)" } ?? "").")
+        }
         if leaderless.remove(group.id) != nil { node.log(.warning, "a group has a leader again", details) }
         // The first one is no news.
         guard let former, former != leader else { return }
@@ -47,6 +62,7 @@ final class ClusterWatch {
         leaderlessSince[group.id] = since
         // An election takes less.
         guard now >= since + 2 * longestElection, leaderless.insert(group.id).inserted else { return }
+        if group.id != .membership { note("There is no leader.") }
         let absent = group.configuration.voters.filter { !peers.isAlive($0, now) }
         let names = absent.map { "\($0) at \(peers.address(of: $0)?.description ?? "an unknown address")" }
         node.log(
@@ -63,8 +79,11 @@ final class ClusterWatch {
         for member in peers.membership.state.members where member.nodeID != node.id && member.protocolLevel > 0 {
             let peer = member.nodeID
             if peers.isAlive(peer, now) {
-                if silent.remove(peer) != nil { node.log(.warning, "a node answers again", described(peer)) }
+                guard silent.remove(peer) != nil else { continue }
+                note("Node \(peer) answers again.")
+                node.log(.warning, "a node answers again", described(peer))
             } else if silent.insert(peer).inserted {
+                note("Node \(peer) does not answer.")
                 node.log(.warning, "a node does not answer", described(peer))
             }
         }

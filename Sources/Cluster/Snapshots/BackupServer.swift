@@ -128,9 +128,12 @@ final class BackupServer {
                     GRPCStatus(code: .resourceExhausted, message: "a piece of this backup is being read: one at a time")
                 ))
         }
-        backup.file.read(at: request.offset) { result in
+        backup.file.read(at: request.offset) { [node] result in
             switch result {
             case .success(let piece)?:
+                if !piece.isEmpty, request.offset &+ UInt64(piece.count) == backup.file.byteCount {
+                    node.history.backupMilliseconds = node.clock.wallMilliseconds
+                }
                 completion(.success(ReadBackupResponse(data: piece, checksum: StateFiles.checksumOf(piece))))
             case .failure(let error)?: completion(.failure(error.backupStatus))
             case nil: completion(.failure(GRPCStatus(code: .notFound, message: "the backup is gone")))

@@ -58,6 +58,7 @@ enum Target {
         case .advance(let advance): self = .own(advance.run)
         case .announceQuery(let query): self = .own(query.run)
         case .park(let park): self = .own(park.run)
+        case .reportTrouble(let report): self = .own(report.run)
         case .admit(let admission): self = .own(admission.run)
         case .batchStep(let step): self = step.subject.map(Self.init) ?? .none
         case .configureQueue, .endCount, .startBatch, .endBatch: self = .none

@@ -14,6 +14,8 @@ package struct StoredExecution: Sendable {
     package var workflowHash: UInt64
     /// Below level 7: entries can find it.
     package var isRemembered: Bool
+    /// The signal or update that a Swift run waits for.
+    package var awaitedMessage: String?
 }
 
 /// What a store knows of all its runs together.
@@ -211,6 +213,7 @@ extension Execution {
             index: id.index, state: wholeState, events: history.suffix(from: storedEventCount + 1),
             historyByteCount: history.byteCount,
             checkpointCount: function.map { Int64($0.recordCount) } ?? history.count,
-            workflowHash: isRunning ? workflowHash : 0, isRemembered: isRemembered)
+            workflowHash: isRunning ? workflowHash : 0, isRemembered: isRemembered,
+            awaitedMessage: isRunning ? function?.awaitedMessage : nil)
     }
 }

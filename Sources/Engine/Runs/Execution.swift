@@ -207,6 +207,7 @@ public final class Execution {
         state.eventCount = history.count
         state.historyByteCount = Int64(history.byteCount)
         state.workflowTask = nil
+        state.trouble = nil
         if !activities.isEmpty {
             for activity in activities {
                 withdraw(activity)
@@ -303,6 +304,7 @@ public final class Execution {
         // Only entries of level 7 add to these.
         if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
         count += state.attachedRequests.count * 100 + state.resetPoints.count * 200
+        if state.trouble != nil { count += 2 * Trouble.messageByteCountMax }
         for activity in state.abandonedActivities { count += activity.byteCount }
         byteCount = count
     }

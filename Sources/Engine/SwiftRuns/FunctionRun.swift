@@ -122,6 +122,7 @@ extension Execution {
     /// Adds what the function has had recorded.
     func add(_ record: HistoryEvent, _ change: borrowing Change) {
         history.append(record)
+        endTrouble(at: record.position)
         if record.isPending { return wait(for: record, change) }
         if record.kind == .answer { answerUpdate(record, change) }
         function?.insert(record)
@@ -195,11 +196,13 @@ extension Execution {
         function.epoch = Epoch(function.epoch.rawValue + 1)
         function.stalled = ""
         state.function = FunctionState(function)
+        state.trouble = nil
         functionEffects.append(.execute(id))
         return function.epoch
     }
 
-    func stall(_ reason: String) {
+    func stall(_ reason: String, _ change: borrowing Change) {
+        if change.rules.recordsTroubles { state.trouble = Trouble(sinceMilliseconds: change.now, position: .max) }
         function?.stalled = reason
         state.function?.stalled = reason
         functionEffects.append(.stalled(id))

@@ -66,8 +66,8 @@ extension ExecutionMachine {
             if stall.reason.isEmpty { throw .invalid("the reason of the stall is empty") }
             try change.limits.require(failure: stall.reason)
             guard function.stalled.isEmpty else { return .alreadyRecorded }
-            update(run, &change) { run, _ in
-                run.stall(stall.reason)
+            update(run, &change) { run, change in
+                run.stall(stall.reason, change)
                 return .done
             }
             return .stalled

@@ -21,6 +21,10 @@ extension Execution {
         if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates {
             return terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
         }
+        if change.rules.recordsTroubles, cause != .unhandledCommand {
+            let build = failure.request.workerVersion?.buildID ?? failure.request.binaryChecksum
+            note(Trouble(cause, failure: failure.request.failure, buildID: build), of: task, change)
+        }
         fail(task, cause, failure.request.failure, identity: failure.request.identity, &change)
         return .done
     }
@@ -29,9 +33,11 @@ extension Execution {
     func refuse(
         _ task: PendingWorkflowTask, _ problem: CommandProblem, identity: String, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let reason = change.rules.recordsDetails ? "\(problem.cause.name): \(problem.reason)" : problem.reason
+        let name = problem.cause.refusalName ?? "FeatureDisabled"
+        let reason = change.rules.recordsDetails ? "\(name): \(problem.reason)" : problem.reason
         // A worker that does the same again is left to its timeout, which grows.
         if !abortUpdates(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
+        note(Trouble(cause: problem.cause, message: problem.reason), of: task, change)
         fail(task, problem.cause, serverFailure(reason), identity: identity, &change)
         return .refused(.invalid(reason))
     }
@@ -78,6 +84,7 @@ extension Execution {
         guard let task = state.workflowTask else { return }
         // Workers report only their first failures.
         if countFailure(of: task, change) { _ = abortUpdates(of: task, &change) }
+        note(Trouble(isTimeout: true), of: task, change)
         failAndReschedule(task, &change) { ids in
             .workflowTaskTimedOutEventAttributes(
                 Temporal.WorkflowTaskTimedOutEventAttributes(
@@ -104,7 +111,7 @@ extension Execution {
 
 extension Temporal.WorkflowTaskFailedCause {
     /// As Temporal's server writes it before the reason: `BadStartTimerAttributes`. It is stored, so it does not come from reflection.
-    fileprivate var name: String {
+    var refusalName: String? {
         switch self {
         case .unhandledCommand: "UnhandledCommand"
         case .badScheduleActivityAttributes: "BadScheduleActivityAttributes"
@@ -128,7 +135,7 @@ extension Temporal.WorkflowTaskFailedCause {
         case .pendingSignalsLimitExceeded: "PendingSignalsLimitExceeded"
         case .pendingRequestCancelLimitExceeded: "PendingRequestCancelLimitExceeded"
         case .payloadsTooLarge: "PayloadsTooLarge"
-        default: "FeatureDisabled"
+        default: nil
         }
     }
 }

@@ -183,6 +183,7 @@ extension Execution {
             return refuseEnd(task, identity: request.identity, &change)
         }
         state.spoiltTaskCount = 0
+        state.trouble = nil
         if change.rules.carriesQueries { report(request.queryResults, of: task, &change) }
         let delivered = updates(with: task).map(\.updateID)
         if mayDiscard(task, request, change.rules) { return discard(request, delivered, &change) }

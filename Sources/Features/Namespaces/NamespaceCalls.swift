@@ -86,6 +86,7 @@ struct NamespaceCalls {
                 ownerEmail: record.ownerEmail, data: record.data, id: id(of: namespace),
                 capabilities: .init(
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
+                    reportedProblemsSearchAttribute: workflows.engine.rules.level >= Version.rulesLevel,
                     workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),

@@ -41,8 +41,8 @@ enum AttributeIndex: RunIndex {
     static func update(
         _ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase
     ) throws(StorageError) {
-        let before = old?.request.searchAttributes?.indexedFields ?? [:]
-        let after = new.request.searchAttributes?.indexedFields ?? [:]
+        let before = old?.listedAttributes?.indexedFields ?? [:]
+        let after = new.listedAttributes?.indexedFields ?? [:]
         guard !before.isEmpty || !after.isEmpty else { return }
         let (run, end) = (StateValue.number(run.rawValue), StateValue.integer(new.listedEndMilliseconds))
         func changed(_ fields: [String: Temporal.Payload], from others: [String: Temporal.Payload]) -> [(

@@ -33,6 +33,7 @@ enum Column: String, CaseIterable, Sendable {
 /// What a name in a filter means.
 enum Attribute {
     case column(Column)
+    case wait(WaitColumn)
     /// Without a type, it has the type of what it is compared with.
     case custom(String, Temporal.IndexedValueType?)
 }
@@ -45,7 +46,7 @@ struct AttributeNames {
         "TemporalNamespaceDivision": .keyword, "TemporalSchedulePaused": .bool, "TemporalScheduledById": .keyword,
         "TemporalScheduledStartTime": .datetime, "TemporalUsedWorkerDeploymentVersions": .keywordList,
         "TemporalWorkerDeployment": .keyword, "TemporalWorkerDeploymentVersion": .keyword,
-        "TemporalWorkflowVersioningBehavior": .keyword,
+        "TemporalWorkflowVersioningBehavior": .keyword, ExecutionState.reportedProblems: .keywordList,
     ]
 
     /// Temporal's server computes these. An empty list would be a wrong answer, so filters with them are refused.
@@ -53,7 +54,6 @@ struct AttributeNames {
         "BinaryChecksums": .keywordList, "BuildIds": .keywordList, "StateTransitionCount": .int,
         "TemporalExternalPayloadCount": .int, "TemporalExternalPayloadSizeBytes": .int,
         "TemporalPauseInfo": .keywordList,
-        "TemporalReportedProblems": .keywordList,
     ]
 
     static let system: SearchAttributeTypes = Column.allCases.reduce(into: predefined.merging(unmaintained) { $1 }) {
@@ -80,9 +80,10 @@ struct AttributeNames {
         }
         guard !unknown.isEmpty else { return }
         let known =
-            Self.system.keys.ordered() + registered.keys.ordered() + (try AttributeIndex.names(in: namespace, database))
+            Self.system.keys.ordered() + WaitColumn.allCases.map(\.rawValue) + registered.keys.ordered()
+            + (try AttributeIndex.names(in: namespace, database))
         for name in unknown.prefix(Self.checkedNameCountMax) {
-            suggestions[name] = Self.closest(to: name, among: known)
+            suggestions[name] = name.closest(among: known, mistakeCountMax: min(name.utf8.count / 5, 2))
         }
     }
 
@@ -93,36 +94,10 @@ struct AttributeNames {
             throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")
         }
         if used.contains(name) { return .custom(name, nil) }
+        if let column = WaitColumn(name: name) { return .wait(column) }
         if let type = Self.predefined["Temporal" + name] { return .custom("Temporal" + name, type) }
         guard let suggestion = suggestions[name] else { return .custom(name, nil) }
         throw FilterProblem(
             reason: "invalid search attribute: \(name) (did you mean \(suggestion)? If not, register \(name))")
-    }
-
-    /// Case does not count, and a longer name may have more mistakes.
-    private static func closest(to name: String, among known: [String]) -> String? {
-        let letters = Array(name.lowercased().utf8)
-        guard letters.count <= 64 else { return nil }
-        var best: (name: String?, distance: Int) = (nil, min(letters.count / 5, 2) + 1)
-        for other in known where abs(other.utf8.count - letters.count) < best.distance {
-            let distance = editDistance(letters, Array(other.lowercased().utf8))
-            if distance < best.distance { best = (other, distance) }
-        }
-        return best.name
-    }
-
-    /// Levenshtein's.
-    private static func editDistance(_ one: [UInt8], _ other: [UInt8]) -> Int {
-        var row = Array(0...other.count)
-        for letter in one {
-            var diagonal = row[0]
-            row[0] += 1
-            for place in other.indices {
-                let replaced = diagonal + (letter == other[place] ? 0 : 1)
-                diagonal = row[place + 1]
-                row[place + 1] = min(replaced, row[place] + 1, diagonal + 1)
-            }
-        }
-        return row[other.count]
     }
 }

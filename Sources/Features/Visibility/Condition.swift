@@ -24,6 +24,9 @@ enum Test: Sendable {
 struct Term: Sendable {
     enum Subject: Sendable {
         case column(Column, Test)
+        /// The condition holds for `g`, its row of `wait_groups`.
+        case wait(SQL)
+        case waits
         case hasAttribute(String)
         /// One of its values passes the test for its form. A run without a list has an empty one.
         case attribute(String, [(form: AttributeIndex.Form, test: Test)], isList: Bool)
@@ -34,9 +37,12 @@ struct Term: Sendable {
 }
 
 extension Logic<Term> {
-    init(_ filter: FilterSyntax, _ meaning: (String) throws(FilterProblem) -> Attribute) throws(FilterProblem) {
+    init(
+        _ filter: FilterSyntax, stuck: StuckGroups = StuckGroups(),
+        _ meaning: (String) throws(FilterProblem) -> Attribute
+    ) throws(FilterProblem) {
         self = try filter.root.map { comparison throws(FilterProblem) in
-            Term(subject: try comparison.subject(try meaning(comparison.name)), isNegated: comparison.isNegated)
+            Term(subject: try comparison.subject(try meaning(comparison.name), stuck), isNegated: comparison.isNegated)
         }
     }
 
@@ -60,11 +66,15 @@ extension StateValue {
 }
 
 extension FilterSyntax.Comparison {
-    fileprivate func subject(_ attribute: Attribute) throws(FilterProblem) -> Term.Subject {
+    fileprivate func subject(_ attribute: Attribute, _ stuck: StuckGroups) throws(FilterProblem) -> Term.Subject {
         switch attribute {
         case .column(let column):
             try checkOperator(for: column == .status && operation == .startsWith ? nil : column.type)
             return .column(column, try test { $0.value(of: column) })
+        case .wait where operation == .isSet: return .waits
+        case .wait(let column):
+            try checkOperator(for: column == .reason ? .keywordList : .keyword)
+            return .wait(try column.condition(try test(\.string), stuck))
         case .custom(let name, _) where operation == .isSet: return .hasAttribute(name)
         case .custom(let name, let type):
             try checkOperator(for: type ?? .keyword)

@@ -11,6 +11,8 @@ struct SearchScope: Sendable {
     var expiryMilliseconds: Int64
     var registered: SearchAttributeTypes
     var group: GroupID
+    /// Only for filters that ask why runs wait.
+    var pollers: Pollers?
     /// Rows that are read to learn whether a source is small. Tests lower it.
     var probeCount: Int64 = 5_000
 }
@@ -40,7 +42,11 @@ struct RunSearch {
 
     func condition(_ filter: FilterSyntax) throws(StorageError) -> Result<Condition, FilterProblem> {
         let names = try AttributeNames(of: filter, registered: scope.registered, namespace: scope.namespace, database)
-        return Result { () throws(FilterProblem) in try Condition(filter, names.attribute) }
+        var stuck = StuckGroups()
+        if let pollers = scope.pollers {
+            stuck = StuckGroups(try WaitSurvey(of: [scope.namespace], pollers, group: scope.group, database))
+        }
+        return Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
     }
 
     // MARK: - Lists

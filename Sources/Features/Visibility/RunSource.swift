@@ -24,7 +24,7 @@ struct RunSource {
 /// Chooses the indexes for a condition. SQLite has no statistics here, and could not use the order of several indexes at once.
 struct RunPlanner {
     /// More values of IN are read as one range, without order.
-    private static let orderedValueCount = 32
+    static let orderedValueCount = 32
 
     private let search: RunSearch
     private let total: Int64
@@ -46,8 +46,10 @@ struct RunPlanner {
 
     /// The smallest source, and the smallest one that is ordered.
     func sources(for condition: Condition) throws(StorageError) -> (best: RunSource, ordered: RunSource) {
-        var sources: [RunSource] = []
-        for part in condition.conjuncts { if let source = try source(for: part) { sources.append(source) } }
+        var sources = [try search.waitSource(for: condition.conjuncts)].compactMap { $0 }
+        for part in condition.conjuncts where part.waitSQL == nil {
+            if let source = try source(for: part) { sources.append(source) }
+        }
         // Of equals, the first wins.
         sources.append(everything)
         return (
@@ -68,7 +70,7 @@ struct RunPlanner {
             }
             return union
         case .term(let term):
-            guard let ranges = ranges(for: term) else { return nil }
+            guard let ranges = ranges(for: term) else { return try search.waitSource(for: [condition]) }
             var source = RunSource(ranges: ranges, count: try condition.isCounted ? counted(condition) : probe(ranges))
             if case .attribute = term.subject { source.isExact = source.isOrdered }
             return source
@@ -112,7 +114,7 @@ struct RunPlanner {
             let rows: SQL =
                 "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql("run_id"))"
             return [.init(rows: rows, isOrdered: false)]
-        case .column: return nil
+        case .column, .wait, .waits: return nil
         case .hasAttribute(let name): return [.init(rows: attributes(name), isOrdered: false, hasRepeats: true)]
         case .attribute(let name, let tests, _):
             return tests.flatMap {
@@ -149,7 +151,7 @@ extension Logic<Term> {
                 } else if !term.statuses.contains(1) {
                     highest = min(highest, open - 1)
                 }
-            case (.column(.close, .isSet), true): lowest = open
+            case (.column(.close, .isSet), true), (.wait, _), (.waits, false): lowest = open
             case (.column(.close, .isSet), false): highest = min(highest, open - 1)
             case (.column(.close, .range(let lower, let upper)), false):
                 lowest = max(lowest, lower?.value.rounded ?? .min)

@@ -2,7 +2,7 @@ import RaftoralStorage
 import RaftoralWorkflows
 
 /// A part of a statement. Its text comes from literals of the program only: an interpolated value becomes a parameter.
-struct SQL: ExpressibleByStringInterpolation, StringInterpolationProtocol {
+struct SQL: ExpressibleByStringInterpolation, StringInterpolationProtocol, Sendable {
     private(set) var text = ""
     private(set) var values: [StateValue] = []
 
@@ -70,6 +70,10 @@ extension Term.Subject {
         switch self {
         case .column(.close, .isSet): return "r.status != 1"
         case .column(let column, let test): return test.sql(column.sql)
+        case .waits: return "r.status = 1"
+        case .wait(let condition):
+            return
+                "(SELECT \(condition) FROM run_waits CROSS JOIN wait_groups AS g USING (namespace, wait) WHERE run = r.run)"
         case .hasAttribute(let name):
             return "EXISTS (SELECT 1 FROM run_attributes WHERE run = r.run AND name = \(.text(name)))"
         case .attribute(let name, let tests, let isList):

@@ -87,7 +87,7 @@ extension Logic<Term> {
 extension Temporal.WorkerHeartbeat {
     func matches(_ term: Term) -> Bool {
         switch term.subject {
-        case .column: false
+        case .column, .wait, .waits: false
         case .hasAttribute(let name): (value(of: name) != nil) != term.isNegated
         case .attribute(let name, let tests, _):
             value(of: name).map { value in tests.contains { $0.test.passes(value) } != term.isNegated } ?? false

@@ -93,11 +93,12 @@ struct VisibilityCalls {
         _ query: @escaping @Sendable (RunSearch, Condition) throws(StorageError) -> Output,
         completion: @escaping (Output) -> Void
     ) {
-        workflows.read(for: call) { engine in
+        func scan(_ pollers: Pollers?) {
+            let engine = workflows.engine
             guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
             let scope = SearchScope(
                 namespace: namespace.number, expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
-                registered: namespace.record.searchAttributes, group: workflows.group.id)
+                registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers)
             workflows.runs.scan(for: call) { database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
                 switch try search.condition(filter) {
@@ -109,6 +110,17 @@ struct VisibilityCalls {
                 case .success(let output): completion(output)
                 case .failure(let problem): call.fail(.invalidArgument, problem.message)
                 }
+            }
+        }
+        let reasonCount = filter.root.terms.count { WaitColumn(name: $0.name) == .reason }
+        guard reasonCount <= WaitColumn.reasonComparisonCountMax else {
+            let reason = "it compares the wait reason more than \(WaitColumn.reasonComparisonCountMax) times: use IN"
+            return call.fail(.invalidArgument, FilterProblem.invalid(reason).message)
+        }
+        workflows.read(for: call) { _ in
+            guard reasonCount > 0 else { return scan(nil) }
+            Pollers.ask(workflows) { pollers in
+                pollers.hasLeader ? scan(pollers) : call.fail(.unavailable, "the leader does not answer: try again")
             }
         }
     }

@@ -1105,6 +1105,51 @@ void   raftoral__engine__park_function__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__park_function__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__report_trouble__init
+                     (Raftoral__Engine__ReportTrouble         *message)
+{
+  static const Raftoral__Engine__ReportTrouble init_value = RAFTORAL__ENGINE__REPORT_TROUBLE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__report_trouble__get_packed_size
+                     (const Raftoral__Engine__ReportTrouble *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__report_trouble__pack
+                     (const Raftoral__Engine__ReportTrouble *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__report_trouble__pack_to_buffer
+                     (const Raftoral__Engine__ReportTrouble *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ReportTrouble *
+       raftoral__engine__report_trouble__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ReportTrouble *)
+     protobuf_c_message_unpack (&raftoral__engine__report_trouble__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__report_trouble__free_unpacked
+                     (Raftoral__Engine__ReportTrouble *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__report_trouble__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__list_position__init
                      (Raftoral__Engine__ListPosition         *message)
 {
@@ -2416,6 +2461,51 @@ void   raftoral__engine__execution_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__execution_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__trouble__init
+                     (Raftoral__Engine__Trouble         *message)
+{
+  static const Raftoral__Engine__Trouble init_value = RAFTORAL__ENGINE__TROUBLE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__trouble__get_packed_size
+                     (const Raftoral__Engine__Trouble *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__trouble__pack
+                     (const Raftoral__Engine__Trouble *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__trouble__pack_to_buffer
+                     (const Raftoral__Engine__Trouble *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Trouble *
+       raftoral__engine__trouble__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Trouble *)
+     protobuf_c_message_unpack (&raftoral__engine__trouble__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__trouble__free_unpacked
+                     (Raftoral__Engine__Trouble *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__attached_request__init
                      (Raftoral__Engine__AttachedRequest         *message)
 {
@@ -2956,7 +3046,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[43] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[44] =
 {
   {
     "start",
@@ -3474,6 +3564,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "report_trouble",
+    46,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, report_trouble),
+    &raftoral__engine__report_trouble__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -3501,6 +3603,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
+  43,   /* field[43] = report_trouble */
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
   22,   /* field[22] = reset_piece */
@@ -3524,7 +3627,7 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
 {
   { 1, 0 },
   { 40, 37 },
-  { 0, 43 }
+  { 0, 44 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3534,7 +3637,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  43,
+  44,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
   2,  raftoral__engine__execution_command__number_ranges,
@@ -5519,6 +5622,83 @@ const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor =
   (ProtobufCMessageInit) raftoral__engine__park_function__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__report_trouble__field_descriptors[4] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReportTrouble, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReportTrouble, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "trouble",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReportTrouble, trouble),
+    &raftoral__engine__trouble__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ReportTrouble, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__report_trouble__field_indices_by_name[] = {
+  1,   /* field[1] = epoch */
+  3,   /* field[3] = position */
+  0,   /* field[0] = run */
+  2,   /* field[2] = trouble */
+};
+static const ProtobufCIntRange raftoral__engine__report_trouble__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__report_trouble__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ReportTrouble",
+  "ReportTrouble",
+  "Raftoral__Engine__ReportTrouble",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ReportTrouble),
+  4,
+  raftoral__engine__report_trouble__field_descriptors,
+  raftoral__engine__report_trouble__field_indices_by_name,
+  1,  raftoral__engine__report_trouble__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__report_trouble__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__list_position__field_descriptors[4] =
 {
   {
@@ -7154,7 +7334,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[45] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[46] =
 {
   {
     "run_id",
@@ -7696,6 +7876,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "trouble",
+    48,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, trouble),
+    &raftoral__engine__trouble__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -7741,6 +7933,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
   11,   /* field[11] = timers */
+  45,   /* field[45] = trouble */
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
@@ -7748,7 +7941,7 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
 {
   { 1, 0 },
   { 41, 38 },
-  { 0, 45 }
+  { 0, 46 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -7758,11 +7951,153 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  45,
+  46,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   2,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__trouble__field_descriptors[9] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "since_milliseconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, since_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cause",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, cause),
+    &temporal__api__enums__v1__workflow_task_failed_cause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_timeout",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, is_timeout),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure_type",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, failure_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "message",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, message),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "build_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, build_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "step",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, step),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Trouble, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__trouble__field_indices_by_name[] = {
+  6,   /* field[6] = build_id */
+  2,   /* field[2] = cause */
+  0,   /* field[0] = count */
+  4,   /* field[4] = failure_type */
+  3,   /* field[3] = is_timeout */
+  5,   /* field[5] = message */
+  8,   /* field[8] = position */
+  1,   /* field[1] = since_milliseconds */
+  7,   /* field[7] = step */
+};
+static const ProtobufCIntRange raftoral__engine__trouble__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Trouble",
+  "Trouble",
+  "Raftoral__Engine__Trouble",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Trouble),
+  9,
+  raftoral__engine__trouble__field_descriptors,
+  raftoral__engine__trouble__field_indices_by_name,
+  1,  raftoral__engine__trouble__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__trouble__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__attached_request__field_descriptors[2] =

@@ -356,7 +356,7 @@ const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__descriptor
   (ProtobufCMessageInit) temporal__api__failure__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__failure__v1__application_failure_info__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__failure__v1__application_failure_info__field_descriptors[5] =
 {
   {
     "type",
@@ -406,8 +406,21 @@ static const ProtobufCFieldDescriptor temporal__api__failure__v1__application_fa
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "category",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__ApplicationFailureInfo, category),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__failure__v1__application_failure_info__field_indices_by_name[] = {
+  4,   /* field[4] = category */
   2,   /* field[2] = details */
   3,   /* field[3] = next_retry_delay */
   1,   /* field[1] = non_retryable */
@@ -416,7 +429,7 @@ static const unsigned temporal__api__failure__v1__application_failure_info__fiel
 static const ProtobufCIntRange temporal__api__failure__v1__application_failure_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__failure__v1__application_failure_info__descriptor =
 {
@@ -426,7 +439,7 @@ const ProtobufCMessageDescriptor temporal__api__failure__v1__application_failure
   "Temporal__Api__Failure__V1__ApplicationFailureInfo",
   "temporal.api.failure.v1",
   sizeof(Temporal__Api__Failure__V1__ApplicationFailureInfo),
-  4,
+  5,
   temporal__api__failure__v1__application_failure_info__field_descriptors,
   temporal__api__failure__v1__application_failure_info__field_indices_by_name,
   1,  temporal__api__failure__v1__application_failure_info__number_ranges,

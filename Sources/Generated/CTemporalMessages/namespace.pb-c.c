@@ -166,7 +166,7 @@ void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[6] =
 {
   {
     "eager_workflow_start",
@@ -217,6 +217,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "reported_problems_search_attribute",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, reported_problems_search_attribute),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_poll_complete_on_shutdown",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -232,15 +244,16 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
 static const unsigned temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name[] = {
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
+  4,   /* field[4] = reported_problems_search_attribute */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
-  4,   /* field[4] = worker_poll_complete_on_shutdown */
+  5,   /* field[5] = worker_poll_complete_on_shutdown */
 };
 static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 8, 4 },
-  { 0, 5 }
+  { 8, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -250,7 +263,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  5,
+  6,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   2,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

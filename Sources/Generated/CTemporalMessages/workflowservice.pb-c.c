@@ -8553,7 +8553,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_failed_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_failed_request__field_descriptors[7] =
 {
   {
     "task_token",
@@ -8604,6 +8604,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "binary_checksum",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest, binary_checksum),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "namespace",
     6,
     PROTOBUF_C_LABEL_NONE,
@@ -8615,19 +8627,33 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "worker_version",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest, worker_version),
+    &temporal__api__common__v1__worker_version_stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_failed_request__field_indices_by_name[] = {
+  4,   /* field[4] = binary_checksum */
   1,   /* field[1] = cause */
   2,   /* field[2] = failure */
   3,   /* field[3] = identity */
-  4,   /* field[4] = namespace */
+  5,   /* field[5] = namespace */
   0,   /* field[0] = task_token */
+  6,   /* field[6] = worker_version */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workflow_task_failed_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 6, 4 },
-  { 0, 5 }
+  { 8, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor =
 {
@@ -8637,7 +8663,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   "Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest),
-  5,
+  7,
   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__field_descriptors,
   temporal__api__workflowservice__v1__respond_workflow_task_failed_request__field_indices_by_name,
   2,  temporal__api__workflowservice__v1__respond_workflow_task_failed_request__number_ranges,

@@ -331,6 +331,7 @@ package enum AllTemporalMessages {
         ActivityTarget.self,
         HistoryPosition.self,
         ExecutionState.self,
+        Trouble.self,
         AttachedRequest.self,
         FunctionState.self,
         ParentExecution.self,

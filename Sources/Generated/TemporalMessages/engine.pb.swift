@@ -129,6 +129,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case batchStep(ExecutionCommand.BatchStep)
     /// Likewise.
     case endBatch(ExecutionCommand.EndBatch)
+    /// Likewise.
+    case reportTrouble(ExecutionCommand.ReportTrouble)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -189,6 +191,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 43: self = .startBatch(try FieldReader.present(raw.pointee.start_batch, "raftoral.engine.ExecutionCommand.start_batch"))
         case 44: self = .batchStep(try FieldReader.present(raw.pointee.batch_step, "raftoral.engine.ExecutionCommand.batch_step"))
         case 45: self = .endBatch(try FieldReader.present(raw.pointee.end_batch, "raftoral.engine.ExecutionCommand.end_batch"))
+        case 46: self = .reportTrouble(try FieldReader.present(raw.pointee.report_trouble, "raftoral.engine.ExecutionCommand.report_trouble"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -324,6 +327,9 @@ extension ExecutionCommand: ProtobufMessage {
         case .endBatch(let value):
             raw.pointee.command_case.rawValue = 45
             raw.pointee.end_batch = writer.present(value)
+        case .reportTrouble(let value):
+            raw.pointee.command_case.rawValue = 46
+            raw.pointee.report_trouble = writer.present(value)
         }
     }
 }
@@ -1296,6 +1302,44 @@ extension ExecutionCommand.Park: ProtobufMapped {
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run = self.run.rawValue
         raw.pointee.event_count = self.eventCount
+    }
+}
+
+extension ExecutionCommand {
+    /// Only the owner of a function knows that a step keeps failing, or that the code is missing.
+    public struct ReportTrouble: Equatable, Sendable {
+        public var run: LogIndex
+        public var epoch: Epoch
+        /// None: the trouble at `position` is over.
+        public var trouble: Trouble?
+        public var position: UInt32
+
+        public init(run: LogIndex = 0, epoch: Epoch = 0, trouble: Trouble? = nil, position: UInt32 = 0) {
+            self.run = run
+            self.epoch = epoch
+            self.trouble = trouble
+            self.position = position
+        }
+    }
+}
+
+extension ExecutionCommand.ReportTrouble: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ReportTrouble
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__report_trouble__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ReportTrouble.run"),
+            epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.engine.ReportTrouble.epoch"),
+            trouble: try FieldReader.message(raw.pointee.trouble),
+            position: raw.pointee.position)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run = self.run.rawValue
+        raw.pointee.epoch = self.epoch.rawValue
+        raw.pointee.trouble = writer.message(self.trouble)
+        raw.pointee.position = self.position
     }
 }
 
@@ -2282,8 +2326,10 @@ public struct ExecutionState: ComparedByEncoding {
     public var isDeleted: Bool
     /// None: no limit applies to it.
     public var slot: Slot?
+    /// None: its code has run without a failure the last time.
+    public var trouble: Trouble?
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2329,6 +2375,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.namespace = namespace
         self.isDeleted = isDeleted
         self.slot = slot
+        self.trouble = trouble
     }
 }
 
@@ -2391,7 +2438,8 @@ extension ExecutionState: ProtobufMessage {
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"),
             namespace: raw.pointee.namespace_,
             isDeleted: raw.pointee.deleted != 0,
-            slot: try FieldReader.message(raw.pointee.slot))
+            slot: try FieldReader.message(raw.pointee.slot),
+            trouble: try FieldReader.message(raw.pointee.trouble))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2451,6 +2499,75 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.namespace_ = self.namespace
         raw.pointee.deleted = self.isDeleted ? 1 : 0
         raw.pointee.slot = writer.message(self.slot)
+        raw.pointee.trouble = writer.message(self.trouble)
+    }
+}
+
+/// Why the code of a run fails: its workflow task, or a step of its function. It only explains, and decides nothing.
+public struct Trouble: ComparedByEncoding {
+    /// Of the failures in a row.
+    public var count: Int32
+    public var sinceMilliseconds: Int64
+    public var cause: Temporal.WorkflowTaskFailedCause
+    public var isTimeout: Bool
+    public var failureType: String
+    public var message: String
+    /// Of the worker that failed first.
+    public var buildID: String
+    /// Of a function; empty: its owner lacks the code.
+    public var step: String
+    /// Of the step.
+    public var position: UInt32
+
+    public init(count: Int32 = 0, sinceMilliseconds: Int64 = 0, cause: Temporal.WorkflowTaskFailedCause = .unspecified, isTimeout: Bool = false, failureType: String = "", message: String = "", buildID: String = "", step: String = "", position: UInt32 = 0) {
+        self.count = count
+        self.sinceMilliseconds = sinceMilliseconds
+        self.cause = cause
+        self.isTimeout = isTimeout
+        self.failureType = failureType
+        self.message = message
+        self.buildID = buildID
+        self.step = step
+        self.position = position
+    }
+}
+
+extension Trouble: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Trouble
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__trouble__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Trouble" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__trouble__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            count: raw.pointee.count,
+            sinceMilliseconds: raw.pointee.since_milliseconds,
+            cause: Temporal.WorkflowTaskFailedCause(rawValue: Int32(truncatingIfNeeded: raw.pointee.cause.rawValue)),
+            isTimeout: raw.pointee.is_timeout != 0,
+            failureType: try FieldReader.text(raw.pointee.failure_type, "raftoral.engine.Trouble.failure_type"),
+            message: try FieldReader.text(raw.pointee.message, "raftoral.engine.Trouble.message"),
+            buildID: try FieldReader.text(raw.pointee.build_id, "raftoral.engine.Trouble.build_id"),
+            step: try FieldReader.text(raw.pointee.step, "raftoral.engine.Trouble.step"),
+            position: raw.pointee.position)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.count = self.count
+        raw.pointee.since_milliseconds = self.sinceMilliseconds
+        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
+        raw.pointee.is_timeout = self.isTimeout ? 1 : 0
+        raw.pointee.failure_type = writer.text(self.failureType)
+        raw.pointee.message = writer.text(self.message)
+        raw.pointee.build_id = writer.text(self.buildID)
+        raw.pointee.step = writer.text(self.step)
+        raw.pointee.position = self.position
     }
 }
 

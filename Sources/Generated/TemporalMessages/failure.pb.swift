@@ -114,12 +114,15 @@ extension Temporal {
         public var nonRetryable: Bool
         public var details: [UInt8]
         public var nextRetryDelay: Temporal.Duration?
+        /// 1: benign, as when an activity polls by failing.
+        public var category: Int32
 
-        public init(type: String = "", nonRetryable: Bool = false, details: [UInt8] = [], nextRetryDelay: Temporal.Duration? = nil) {
+        public init(type: String = "", nonRetryable: Bool = false, details: [UInt8] = [], nextRetryDelay: Temporal.Duration? = nil, category: Int32 = 0) {
             self.type = type
             self.nonRetryable = nonRetryable
             self.details = details
             self.nextRetryDelay = nextRetryDelay
+            self.category = category
         }
     }
 }
@@ -142,7 +145,8 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.type, "temporal.api.failure.v1.ApplicationFailureInfo.type"),
             nonRetryable: raw.pointee.non_retryable != 0,
             details: FieldReader.bytes(raw.pointee.details),
-            nextRetryDelay: try FieldReader.message(raw.pointee.next_retry_delay))
+            nextRetryDelay: try FieldReader.message(raw.pointee.next_retry_delay),
+            category: raw.pointee.category)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -150,6 +154,7 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
         raw.pointee.non_retryable = self.nonRetryable ? 1 : 0
         raw.pointee.details = writer.bytes(self.details)
         raw.pointee.next_retry_delay = writer.message(self.nextRetryDelay)
+        raw.pointee.category = self.category
     }
 }
 

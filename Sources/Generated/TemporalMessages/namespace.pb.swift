@@ -78,13 +78,15 @@ extension Temporal.NamespaceInfo {
         public var syncUpdate: Bool
         public var asyncUpdate: Bool
         public var workerHeartbeats: Bool
+        public var reportedProblemsSearchAttribute: Bool
         public var workerPollCompleteOnShutdown: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
             self.workerHeartbeats = workerHeartbeats
+            self.reportedProblemsSearchAttribute = reportedProblemsSearchAttribute
             self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
         }
     }
@@ -100,6 +102,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             syncUpdate: raw.pointee.sync_update != 0,
             asyncUpdate: raw.pointee.async_update != 0,
             workerHeartbeats: raw.pointee.worker_heartbeats != 0,
+            reportedProblemsSearchAttribute: raw.pointee.reported_problems_search_attribute != 0,
             workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0)
     }
 
@@ -108,6 +111,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.sync_update = self.syncUpdate ? 1 : 0
         raw.pointee.async_update = self.asyncUpdate ? 1 : 0
         raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
+        raw.pointee.reported_problems_search_attribute = self.reportedProblemsSearchAttribute ? 1 : 0
         raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
     }
 }

@@ -1499,14 +1499,18 @@ extension Temporal {
         public var cause: Temporal.WorkflowTaskFailedCause
         public var failure: [UInt8]
         public var identity: String
+        public var binaryChecksum: String
         public var namespace: String
+        public var workerVersion: Temporal.WorkerVersionStamp?
 
-        public init(taskToken: [UInt8] = [], cause: Temporal.WorkflowTaskFailedCause = .unspecified, failure: [UInt8] = [], identity: String = "", namespace: String = "") {
+        public init(taskToken: [UInt8] = [], cause: Temporal.WorkflowTaskFailedCause = .unspecified, failure: [UInt8] = [], identity: String = "", binaryChecksum: String = "", namespace: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil) {
             self.taskToken = taskToken
             self.cause = cause
             self.failure = failure
             self.identity = identity
+            self.binaryChecksum = binaryChecksum
             self.namespace = namespace
+            self.workerVersion = workerVersion
         }
     }
 }
@@ -1530,7 +1534,9 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
             cause: Temporal.WorkflowTaskFailedCause(rawValue: Int32(truncatingIfNeeded: raw.pointee.cause.rawValue)),
             failure: FieldReader.bytes(raw.pointee.failure),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest.identity"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest.namespace"))
+            binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest.binary_checksum"),
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondWorkflowTaskFailedRequest.namespace"),
+            workerVersion: try FieldReader.message(raw.pointee.worker_version))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1538,7 +1544,9 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
         raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
         raw.pointee.failure = writer.bytes(self.failure)
         raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
         raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.worker_version = writer.message(self.workerVersion)
     }
 }
 

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRuntime
@@ -11,7 +12,7 @@ import RaftoralTemporalMessages
 /// earlier incarnation is claimed for this one.
 final class RunOwnership {
     /// A start applies its log once more. An earlier incarnation has logged the failures that are older than this.
-    private static let recentFailureMilliseconds: Int64 = 60_000
+    static let recentFailureMilliseconds: Int64 = 60_000
 
     let runtime: WorkflowRuntime
     private let group: any Group
@@ -58,6 +59,19 @@ final class RunOwnership {
             }
             // Without it, the run is only executed once more after a restart.
             group.propose(.park(.init(run: id.index, eventCount: run.history.count))) { _ in }
+        }
+        runtime.onTrouble = { run, position, reported in
+            guard machine.engine.rules.readsStore else { return }
+            let trouble = reported.map {
+                Trouble(
+                    count: Int32(clamping: $0.failureCount), failureType: $0.errorType, message: $0.message,
+                    step: $0.step
+                ).bounded
+            }
+            let report = ExecutionCommand.ReportTrouble(
+                run: run.id.index, epoch: run.epoch, trouble: trouble, position: position)
+            // Without it, the run only looks as if its code were running.
+            group.propose(.reportTrouble(report)) { _ in }
         }
         runtime.onFull = {
             node.log(

@@ -140,8 +140,10 @@ package final class Runs {
 
     /// Runs a query that may take long, on another thread. It sees every run as this node has applied it, and ends when the caller
     /// has gone.
+    /// - Parameter mayBeStale: while this node's disk has a problem, what the store has already will do.
     package func scan<Output: Sendable>(
-        for call: any ServiceCall, _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
+        for call: any ServiceCall, mayBeStale: Bool = false,
+        _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Output) -> Void
     ) {
         guard !call.isCancelled else { return }
@@ -154,7 +156,8 @@ package final class Runs {
         }
         call.onCancel = { cancellation.set() }
         read(
-            after: engine.changedIndex, until: cancellation, for: call, query, always: timer.cancel,
+            after: mayBeStale && group.diskProblem != nil ? 0 : engine.changedIndex, until: cancellation, for: call,
+            query, always: timer.cancel,
             completion: completion)
     }
 

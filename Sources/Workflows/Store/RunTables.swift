@@ -42,7 +42,7 @@ package enum RunTables {
         """
 
     static func tables(indexes: [any RunIndex.Type]) -> Tables {
-        var tables = Tables(creation: creation, removal: "")
+        var tables = Tables(creation: creation + WaitRows.creation + RecentEnds.creation, removal: "")
         tables.salvage = { source, target throws(StorageError) in try salvage(source, into: target, indexes) }
         tables.describeInBackup = { database throws(StorageError) in try database.run(views) }
         tables.descriptionRemoval = "DROP VIEW IF EXISTS executions; DROP VIEW IF EXISTS execution_events;"

@@ -18,6 +18,8 @@ package struct RunWriter {
     private let indexes: [any RunIndex.Type]
     private var counts: [Counted: Int64] = [:]
     private var slots = SlotRows()
+    private var waits = WaitRows()
+    private var ends = RecentEnds()
     /// Of the ended runs that it has deleted.
     private(set) var deletedCounts: [WorkflowStatus: Int] = [:]
 
@@ -45,7 +47,9 @@ package struct RunWriter {
         if old?.status != state.status {
             if let old { count(old, -1) }
             count(state, 1)
+            if state.status != .running { ends.add(state) }
         }
+        try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
         let owner = run?.activeOwner
         let changing: [StateValue] = [
             .integer(stored.events.lastID), .integer(Int64(stored.historyByteCount)), .integer(stored.checkpointCount),
@@ -144,6 +148,8 @@ package struct RunWriter {
         }
         counts = [:]
         try slots.write(to: database)
+        try waits.finish(in: database)
+        try ends.finish(in: database)
     }
 
     // MARK: - Deleting
@@ -179,6 +185,7 @@ package struct RunWriter {
             guard !budget.isSpent else { return }
             try slots.write(to: database)
             try database.execute("DELETE FROM slot_counts WHERE namespace = ?", .integer(number))
+            try database.execute("DELETE FROM recent_ends WHERE namespace = ?", .integer(number))
             try database.execute("DELETE FROM namespaces WHERE number = ?", .integer(number))
         }
     }
@@ -219,6 +226,7 @@ package struct RunWriter {
         for other in indexes { try other.remove(run, in: database) }
         counts[row.counted, default: 0] -= 1
         let status = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.counted.status))
+        try waits.write(nil, at: index, awaitedMessage: nil, wasRunning: status == .running, in: database)
         if status != .running { deletedCounts[status.workflowStatus, default: 0] += 1 }
     }
 }

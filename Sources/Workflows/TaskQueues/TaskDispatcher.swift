@@ -19,6 +19,8 @@ final class TaskDispatcher {
     var watched: Set<TaskQueueKey> = []
     /// A queue that is not among `queues` has no tasks.
     private(set) var knowsAllQueues = false
+    /// The cluster has had no other leader, and no runs before this one.
+    private(set) var isFirstLeader: Bool
     private var sweepAt: Nanoseconds = 0
     private var pollerCount = 0
     /// Every node knows those that have told it, and the leader all.
@@ -37,6 +39,7 @@ final class TaskDispatcher {
         node = group.node
         self.machine = machine
         self.group = group
+        isFirstLeader = node.incarnation <= 1 && machine.engine.runningCount == 0
         takeHandOuts()
     }
 
@@ -56,6 +59,7 @@ final class TaskDispatcher {
     /// Called in every turn: becomes the leader's dispatcher, or stops being it.
     func followLeader() {
         let leading = group.isLeader ? group.term.rawValue : 0
+        if isFirstLeader, leading == 0, isLeading || group.leader != .none { isFirstLeader = false }
         guard leading != term else { return }
         let wasLeading = isLeading
         term = leading

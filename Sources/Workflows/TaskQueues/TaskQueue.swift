@@ -118,6 +118,8 @@ final class TaskQueue {
     /// When a worker last polled, and which ones do.
     var polledAt: Nanoseconds = 0
     private(set) var identities: [String: Nanoseconds] = [:]
+    /// It is the queue of one worker.
+    private(set) var isSticky = false
     var rate = RateLimit()
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
@@ -204,7 +206,7 @@ final class TaskQueue {
 
     func add(_ poller: Poller, now: Nanoseconds) {
         pollers.append(poller)
-        polledAt = now
+        (polledAt, isSticky) = (now, poller.isSticky)
         if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
         identities[poller.identity] = now
     }

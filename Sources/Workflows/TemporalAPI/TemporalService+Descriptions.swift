@@ -22,7 +22,7 @@ extension Execution {
             historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentExecution: state.parent?.execution,
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
-            memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
+            memo: request.memo?.encoded() ?? [], searchAttributes: state.listedAttributes?.encoded() ?? [],
             taskQueue: request.taskQueue?.name ?? "",
             historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
             executionDuration: isRunning

@@ -51,6 +51,7 @@ typedef struct Raftoral__Engine__UpdateNamespace__DataEntry Raftoral__Engine__Up
 typedef struct Raftoral__Engine__DeleteNamespace Raftoral__Engine__DeleteNamespace;
 typedef struct Raftoral__Engine__DeleteExecution Raftoral__Engine__DeleteExecution;
 typedef struct Raftoral__Engine__ParkFunction Raftoral__Engine__ParkFunction;
+typedef struct Raftoral__Engine__ReportTrouble Raftoral__Engine__ReportTrouble;
 typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
@@ -81,6 +82,7 @@ typedef struct Raftoral__Engine__ChangeSearchAttributes Raftoral__Engine__Change
 typedef struct Raftoral__Engine__ChangeSearchAttributes__AddedEntry Raftoral__Engine__ChangeSearchAttributes__AddedEntry;
 typedef struct Raftoral__Engine__HistoryPosition Raftoral__Engine__HistoryPosition;
 typedef struct Raftoral__Engine__ExecutionState Raftoral__Engine__ExecutionState;
+typedef struct Raftoral__Engine__Trouble Raftoral__Engine__Trouble;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
@@ -165,7 +167,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_BATCH = 43,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BATCH_STEP = 44,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_BATCH = 45
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_BATCH = 45,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REPORT_TROUBLE = 46
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -287,6 +290,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__EndBatch *end_batch;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ReportTrouble *report_trouble;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -829,6 +836,25 @@ struct  Raftoral__Engine__ParkFunction
 #define RAFTORAL__ENGINE__PARK_FUNCTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__park_function__descriptor) \
     , 0, 0 }
+
+
+/*
+ * Only the owner of a function knows that a step keeps failing, or that the code is missing.
+ */
+struct  Raftoral__Engine__ReportTrouble
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  uint64_t epoch;
+  /*
+   * none: the trouble at `position` is over
+   */
+  Raftoral__Engine__Trouble *trouble;
+  uint32_t position;
+};
+#define RAFTORAL__ENGINE__REPORT_TROUBLE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__report_trouble__descriptor) \
+    , 0, 0, NULL, 0 }
 
 
 /*
@@ -1398,10 +1424,47 @@ struct  Raftoral__Engine__ExecutionState
    * none: no limit applies to it
    */
   Raftoral__Engine__Slot *slot;
+  /*
+   * none: its code has run without a failure the last time
+   */
+  Raftoral__Engine__Trouble *trouble;
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL }
+
+
+/*
+ * Why the code of a run fails: its workflow task, or a step of its function. It only explains, and decides nothing.
+ */
+struct  Raftoral__Engine__Trouble
+{
+  ProtobufCMessage base;
+  /*
+   * of the failures in a row
+   */
+  int32_t count;
+  int64_t since_milliseconds;
+  Temporal__Api__Enums__V1__WorkflowTaskFailedCause cause;
+  protobuf_c_boolean is_timeout;
+  char *failure_type;
+  char *message;
+  /*
+   * of the worker that failed first
+   */
+  char *build_id;
+  /*
+   * of a function; empty: its owner lacks the code
+   */
+  char *step;
+  /*
+   * of the step
+   */
+  uint32_t position;
+};
+#define RAFTORAL__ENGINE__TROUBLE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__trouble__descriptor) \
+    , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -2180,6 +2243,25 @@ Raftoral__Engine__ParkFunction *
 void   raftoral__engine__park_function__free_unpacked
                      (Raftoral__Engine__ParkFunction *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ReportTrouble methods */
+void   raftoral__engine__report_trouble__init
+                     (Raftoral__Engine__ReportTrouble         *message);
+size_t raftoral__engine__report_trouble__get_packed_size
+                     (const Raftoral__Engine__ReportTrouble   *message);
+size_t raftoral__engine__report_trouble__pack
+                     (const Raftoral__Engine__ReportTrouble   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__report_trouble__pack_to_buffer
+                     (const Raftoral__Engine__ReportTrouble   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ReportTrouble *
+       raftoral__engine__report_trouble__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__report_trouble__free_unpacked
+                     (Raftoral__Engine__ReportTrouble *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ListPosition methods */
 void   raftoral__engine__list_position__init
                      (Raftoral__Engine__ListPosition         *message);
@@ -2734,6 +2816,25 @@ Raftoral__Engine__ExecutionState *
 void   raftoral__engine__execution_state__free_unpacked
                      (Raftoral__Engine__ExecutionState *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Trouble methods */
+void   raftoral__engine__trouble__init
+                     (Raftoral__Engine__Trouble         *message);
+size_t raftoral__engine__trouble__get_packed_size
+                     (const Raftoral__Engine__Trouble   *message);
+size_t raftoral__engine__trouble__pack
+                     (const Raftoral__Engine__Trouble   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__trouble__pack_to_buffer
+                     (const Raftoral__Engine__Trouble   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Trouble *
+       raftoral__engine__trouble__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__trouble__free_unpacked
+                     (Raftoral__Engine__Trouble *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AttachedRequest methods */
 void   raftoral__engine__attached_request__init
                      (Raftoral__Engine__AttachedRequest         *message);
@@ -3045,6 +3146,9 @@ typedef void (*Raftoral__Engine__DeleteExecution_Closure)
 typedef void (*Raftoral__Engine__ParkFunction_Closure)
                  (const Raftoral__Engine__ParkFunction *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ReportTrouble_Closure)
+                 (const Raftoral__Engine__ReportTrouble *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ListPosition_Closure)
                  (const Raftoral__Engine__ListPosition *message,
                   void *closure_data);
@@ -3135,6 +3239,9 @@ typedef void (*Raftoral__Engine__HistoryPosition_Closure)
 typedef void (*Raftoral__Engine__ExecutionState_Closure)
                  (const Raftoral__Engine__ExecutionState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Trouble_Closure)
+                 (const Raftoral__Engine__Trouble *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__AttachedRequest_Closure)
                  (const Raftoral__Engine__AttachedRequest *message,
                   void *closure_data);
@@ -3206,6 +3313,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__report_trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
@@ -3236,6 +3344,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attribut
 extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attributes__added_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;

@@ -72,10 +72,14 @@ struct  Temporal__Api__Failure__V1__ApplicationFailureInfo
   protobuf_c_boolean non_retryable;
   ProtobufCBinaryData details;
   Temporal__Api__Common__V1__Duration *next_retry_delay;
+  /*
+   * 1: benign, as when an activity polls by failing
+   */
+  int32_t category;
 };
 #define TEMPORAL__API__FAILURE__V1__APPLICATION_FAILURE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__failure__v1__application_failure_info__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL }
+    , (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, 0 }
 
 
 struct  Temporal__Api__Failure__V1__TimeoutFailureInfo

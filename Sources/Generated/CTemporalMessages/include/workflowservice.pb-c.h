@@ -694,11 +694,13 @@ struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedRequest
   Temporal__Api__Enums__V1__WorkflowTaskFailedCause cause;
   ProtobufCBinaryData failure;
   char *identity;
+  char *binary_checksum;
   char *namespace_;
+  Temporal__Api__Common__V1__WorkerVersionStamp *worker_version;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_FAILED_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_workflow_task_failed_request__descriptor) \
-    , {0,NULL}, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , {0,NULL}, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskFailedResponse

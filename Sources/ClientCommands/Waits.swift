@@ -1,0 +1,43 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+
+/// Why the runs of a list wait.
+struct Waits {
+    /// By the cluster's time, if a run waits.
+    let nowMilliseconds: Int64
+    fileprivate let byRun: [String: RunWait]
+
+    subscript(run: WorkflowSummary) -> RunWait? { byRun[run.runID.description] }
+
+    func text(of wait: RunWait) -> String {
+        if wait.isStuck { return "▲ stuck: \(wait.summary)" }
+        if let child = wait.stuckChildren.first { return "child \(child.workflowID), ▲ stuck: \(child.summary)" }
+        let time = wait.untilMilliseconds > 0 ? " (\(age(nowMilliseconds, wait.untilMilliseconds)) left)" : ""
+        return wait.summary + time
+    }
+}
+
+struct WaitView: Encodable {
+    var reason, summary, remedy, taskQueue: String
+    var isStuck: Bool
+    var sinceMilliseconds, untilMilliseconds: Int64
+    var stuckChild: String?
+
+    init(_ wait: RunWait) {
+        (reason, summary, remedy, taskQueue) = (wait.reason.name, wait.summary, wait.remedy, wait.taskQueue)
+        (isStuck, stuckChild) = (wait.isStuck, wait.stuckChildren.first?.workflowID)
+        (sinceMilliseconds, untilMilliseconds) = (wait.sinceMilliseconds, wait.untilMilliseconds)
+    }
+}
+
+extension ClusterClient {
+    /// None if the node runs an earlier release, or the caller's role is for another service.
+    func waits(of runs: [WorkflowSummary], in namespace: String) async -> Waits {
+        let ids = runs.filter { !$0.status.isEnded }.map(\.runID.description)
+        let answer = ids.isEmpty ? nil : try? await call(GetWaitsRequest(namespace: namespace, runIDs: ids))
+        return Waits(
+            nowMilliseconds: answer?.nowMilliseconds ?? environment.clock.wallMilliseconds,
+            byRun: Dictionary((answer?.waits ?? []).map { ($0.runID, $0) }) { first, _ in first })
+    }
+}

@@ -1,0 +1,17 @@
+import RaftoralMessages
+
+/// What has happened since this node started, for operators.
+package struct NodeHistory {
+    /// Elections and changes of members that a node remembers for its page.
+    private static let eventCountMax = 30
+
+    /// The oldest first.
+    package private(set) var events: [ClusterEvent] = []
+    /// When it last sent a whole backup; 0: it has not.
+    package internal(set) var backupMilliseconds: Int64 = 0
+
+    mutating func add(_ text: String, at milliseconds: Int64) {
+        if events.count == Self.eventCountMax { events.removeFirst() }
+        events.append(ClusterEvent(milliseconds: milliseconds, text: text))
+    }
+}

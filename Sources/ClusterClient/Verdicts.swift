@@ -1,0 +1,56 @@
+import RaftoralBase
+import RaftoralMessages
+
+extension WaitReason {
+    /// As filters, metrics and JSON have it: `NoWorker`.
+    package var name: String {
+        let name = "\(self)"
+        return name.prefix(1).uppercased() + name.dropFirst()
+    }
+}
+
+extension Health {
+    package var name: String { "\(self)" }
+}
+
+extension ClusterStatusResponse {
+    /// Of the workflows.
+    package var voters: [NodeID] { groups.last?.replicas.filter(\.isVoter).map(\.nodeID) ?? [] }
+
+    /// How the cluster is, and which nodes to bring back.
+    /// - Parameter answering: the members that answer.
+    package func verdict(answering: Set<NodeID>, hasLeader: Bool) -> ClusterReport {
+        let silent = members.filter { !answering.contains($0.nodeID) }
+        let count = members.count - silent.count
+        let spareCount = voters.count(where: answering.contains) - (voters.count / 2 + 1)
+        func names(_ members: [ClusterMember]) -> String {
+            members.map { "node \($0.nodeID) at \($0.address)" }.joined(separator: ", ")
+        }
+        let answer =
+            "\(count) of \(members.count) \(members.count == 1 ? "node" : "nodes") \(count == 1 ? "answers" : "answer")"
+        var report = ClusterReport(health: .down, clusterID: clusterID, answeringNodeID: nodeID)
+        if spareCount < 0 {
+            report.verdict = "\(answer): that is no majority, and no workflow advances."
+            report.notes = [
+                "Bring back \(-spareCount) of these: \(names(silent.filter { voters.contains($0.nodeID) })).",
+                "If they are lost for good, 'raftoral cluster recover' makes a new cluster from the data of a survivor.",
+            ]
+            return report
+        }
+        report.notes = silent.map { "Bring back \(names([$0])), or replace it: 'raftoral cluster replace'." }
+        guard hasLeader else {
+            report.verdict = "\(answer), but there is no leader, and no workflow advances."
+            report.notes.append("An election takes a moment. If this lasts, check that the nodes reach each other.")
+            return report
+        }
+        report.health = silent.isEmpty ? .well : .warning
+        let tolerance =
+            switch spareCount {
+            case 0: members.count == 1 ? "" : " The next loss stops the cluster."
+            case 1: " One may fail."
+            default: " \(spareCount) may fail."
+            }
+        report.verdict = "\(answer).\(tolerance)"
+        return report
+    }
+}

@@ -1,0 +1,147 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The one thing that a running run waits for, as far as its state tells. Whether workers poll is known only to the leader.
+package struct Wait: Sendable {
+    /// Stored: the numbers must not change.
+    package enum Kind: Int64, CaseIterable, Sendable {
+        case queuedWorkflowTask, queuedActivity, admission, workflowTaskFails, activityFails
+        case workflowTask, activity, paused, child, timer, delayedStart, signal
+    }
+
+    package static let nonDeterminism = "non-determinism"
+    package static let unknownType = "unknown type"
+    package static let timeout = "timeout"
+    package static let codec = "codec"
+    package static let runningLimit = "running workflows"
+
+    // Runs with the same values of these, and of the same type, are counted together.
+    package var kind: Kind
+    package var queue: String
+    /// Only if it fails.
+    package var failingActivity = ""
+    /// One of the constants, or the type of the failure. Empty: it is not known.
+    package var cause = ""
+
+    /// 0: the state does not tell.
+    package var sinceMilliseconds: Int64 = 0
+    /// 0: no such time.
+    package var untilMilliseconds: Int64 = 0
+    /// Of the activity, timer, child, signal or limit.
+    package var name = ""
+    package var activityID = ""
+    package var message = ""
+    package var attempt: Int32 = 0
+    package var buildID = ""
+
+    /// What the SDKs for Python, .NET and Ruby, Go, Java and TypeScript say of a workflow or an activity that a worker lacks.
+    private static let unknownTypeMessages = [
+        "is not registered on", "unable to find workflow type", "unable to find activityType", "Unknown workflow type",
+        "is not registered with a worker", "no such function is exported by the workflow bundle",
+    ]
+
+    fileprivate static func cause(ofType type: String, _ message: String) -> String {
+        unknownTypeMessages.contains(where: message.has) ? unknownType : type
+    }
+}
+
+extension Execution {
+    /// Nil: it has ended. What keeps the run from advancing comes before what it waits for as planned.
+    /// - Parameter awaitedMessage: the signal or update that a function waits for, which only its history has.
+    package func wait(awaitedMessage: String?) -> Wait? {
+        guard isRunning else { return nil }
+        let queue = state.request.taskQueue?.name ?? ""
+        if let wait = failingCode(in: queue) { return wait }
+        if waitsForLimit, let slot = state.slot {
+            return Wait(
+                kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: slot.waitingMilliseconds,
+                name: awaitedLimit ?? "")
+        }
+        if let task = state.workflowTask, task.startedIndex == 0 {
+            return Wait(kind: .queuedWorkflowTask, queue: queue, sinceMilliseconds: task.scheduledMilliseconds)
+        }
+        if let wait = activityWait { return wait }
+        if let task = state.workflowTask {
+            return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
+        }
+        if state.firstTaskMilliseconds > 0 {
+            return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
+        }
+        let timer = timers.min { $0.fireMilliseconds < $1.fireMilliseconds }
+        if let awaitedMessage {
+            return Wait(
+                kind: .signal, queue: queue, untilMilliseconds: timer?.fireMilliseconds ?? 0, name: awaitedMessage)
+        }
+        if let child = state.children.first {
+            return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
+        }
+        if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
+        return Wait(kind: isFunction ? .workflowTask : .signal, queue: queue)
+    }
+
+    private func failingCode(in queue: String) -> Wait? {
+        if let stalled = state.function?.stalled, !stalled.isEmpty {
+            return Wait(
+                kind: .workflowTaskFails, queue: queue,
+                cause: stalled.has("determinism") ? Wait.nonDeterminism : stalled.has("codec") ? Wait.codec : "",
+                sinceMilliseconds: state.trouble?.sinceMilliseconds ?? 0,
+                message: stalled.shortened(to: Trouble.messageByteCountMax))
+        }
+        guard let trouble = state.trouble ?? (isTaskFailing ? Trouble(count: state.nextAttempt - 1) : nil),
+            trouble.persists || isFunction
+        else { return nil }
+        return Wait(
+            kind: trouble.step.isEmpty ? .workflowTaskFails : .activityFails, queue: queue,
+            failingActivity: trouble.step, cause: trouble.causeName, sinceMilliseconds: trouble.sinceMilliseconds,
+            name: trouble.step, message: trouble.message, attempt: min(trouble.count, .max - 1) + 1,
+            buildID: trouble.buildID)
+    }
+
+    /// For the first activity that fails; else for the one that has waited longest for a worker; else for any.
+    private var activityWait: Wait? {
+        var chosen: PendingActivity?
+        for activity in activities {
+            if activity.attempt >= 3, activity.pause == nil {
+                let failure = Temporal.Failure(reading: activity.lastFailure)
+                if failure?.isBenign != true { return activity.wait(.activityFails, failure) }
+            }
+            if chosen.map({ activity.urgency < $0.urgency }) ?? true { chosen = activity }
+        }
+        return chosen.map { $0.wait($0.isWaiting ? .queuedActivity : $0.pause == nil ? .activity : .paused) }
+    }
+}
+
+extension PendingActivity {
+    fileprivate var urgency: (Int, Int64) { (isWaiting ? 0 : pause == nil ? 1 : 2, attemptMilliseconds) }
+
+    fileprivate func wait(_ kind: Wait.Kind, _ failure: Temporal.Failure? = nil) -> Wait {
+        var wait = Wait(
+            kind: kind, queue: attributes.taskQueue?.name ?? "",
+            sinceMilliseconds: kind == .queuedActivity
+                ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
+            untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds,
+            name: attributes.activityType?.name ?? "", activityID: attributes.activityID, attempt: attempt)
+        guard kind == .activityFails else { return wait }
+        wait.failingActivity = wait.name
+        wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""
+        wait.cause = Wait.cause(ofType: failure?.typeName.shortened(to: Trouble.nameByteCountMax) ?? "", wait.message)
+        return wait
+    }
+}
+
+extension Trouble {
+    fileprivate var causeName: String {
+        if isTimeout { return Wait.timeout }
+        // Go's SDK reports some of them as panics.
+        if cause == .nonDeterministicError || message.has("TMPRL1100") { return Wait.nonDeterminism }
+        return cause.refusalName ?? Wait.cause(ofType: failureType, message)
+    }
+}
+
+extension String {
+    fileprivate func has(_ part: String) -> Bool {
+        var rest = utf8[...]
+        while !rest.isEmpty, !rest.starts(with: part.utf8) { rest = rest.dropFirst() }
+        return !rest.isEmpty
+    }
+}

@@ -1,0 +1,135 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTransport
+
+/// Asks all members how they are. Calls that come meanwhile share the answers.
+final class ClusterSurvey {
+    struct Result {
+        var status = ClusterStatusResponse()
+        /// Of the members that answer. That of an earlier release is empty.
+        var answers: [NodeID: GetNodeReportResponse] = [:]
+        var events: [ClusterEvent] = []
+    }
+
+    /// The status warns of a certificate that expires within this time.
+    private static let certificateWarningMilliseconds: Int64 = 14 * 86_400_000
+    /// The status warns of a node that has so many entries to apply.
+    private static let lagEntryCountMax: UInt64 = 100_000
+
+    private let node: NodeContext
+    private unowned let router: Router
+    private var waiters: [(Result) -> Void] = []
+    private var result = Result()
+    private var openCount = 0
+
+    init(_ node: NodeContext, _ router: Router) { (self.node, self.router) = (node, router) }
+
+    func ask(_ completion: @escaping (Result) -> Void) {
+        waiters.append(completion)
+        guard openCount == 0 else { return }
+        (result, openCount) = (Result(events: node.history.events.reversed()), 1)
+        router.call(ClusterStatusRequest(), timeout: nil) { [self] status in
+            result.status = (try? status.get()) ?? ClusterStatusResponse()
+            for member in result.status.members { ask(member) }
+            didEndCall()
+        }
+    }
+
+    private func ask(_ member: ClusterMember) {
+        let timeout = Nanoseconds.milliseconds(node.limits.node.surveyMilliseconds)
+        if member.nodeID == node.id {
+            openCount += 1
+            router.call(GetNodeReportRequest(), timeout: timeout) { [self] in take($0, of: member.nodeID) }
+        } else if let address = HostPort(member.address) {
+            openCount += 1
+            let client = NodeClient(
+                environment: node.environment, limits: node.limits.wire, target: address,
+                random: SeededRandom(seed: node.random.next()))
+            client.call(
+                DiagnosisServicePath.getNodeReport, GetNodeReportRequest(), GetNodeReportResponse.self, timeout: timeout
+            ) {
+                [self] in
+                client.close()
+                take($0, of: member.nodeID)
+            }
+        }
+    }
+
+    private func take(_ answer: Swift.Result<GetNodeReportResponse, GRPCStatus>, of member: NodeID) {
+        switch answer {
+        case .success(let report):
+            // Another node may have got the address.
+            if report.nodeID == member, report.clusterID == node.clusterID { result.answers[member] = report }
+        case .failure(let status):
+            let silences = result.status.groups.flatMap(\.replicas).filter { $0.nodeID == member }.map(
+                \.lastContactMilliseconds)
+            let isOnlySlow =
+                status.code == .deadlineExceeded
+                && silences.contains { (0..<Int64(clamping: node.limits.node.surveyMilliseconds) / 2).contains($0) }
+            // Release 0.2.0 does not know the call, and may ask for a role instead.
+            if isOnlySlow || [.unimplemented, .unauthenticated, .permissionDenied].contains(status.code) {
+                result.answers[member] = GetNodeReportResponse()
+            }
+        }
+        didEndCall()
+    }
+
+    private func didEndCall() {
+        openCount -= 1
+        guard openCount == 0 else { return }
+        let (ready, result) = (waiters, result)
+        waiters = []
+        for waiter in ready { waiter(result) }
+    }
+}
+
+extension ClusterSurvey.Result {
+    /// - Parameter hasLeader: it has said who polls, which one of release 0.2.0 cannot.
+    func report(hasLeader: Bool, nowMilliseconds: Int64) -> ClusterReport {
+        let group = status.groups.last
+        var report = status.verdict(
+            answering: Set(answers.keys), hasLeader: hasLeader || answers[group?.leaderNodeID ?? .none] != nil)
+        let noteCount = report.notes.count
+        let newest = answers.values.map(\.appliedIndex).max() ?? 0
+        for member in status.members {
+            let answer = answers[member.nodeID]
+            let isKnown = answer?.facts != nil
+            let node = NodeReport(
+                nodeID: member.nodeID, address: member.address, answers: answer != nil,
+                isVoter: status.voters.contains(member.nodeID),
+                isLeader: answer != nil && group?.leaderNodeID == member.nodeID,
+                lagEntryCount: isKnown ? newest - (answer?.appliedIndex ?? newest) : 0,
+                diskProblem: isKnown ? answer?.diskProblem ?? "" : member.diskProblem, version: answer?.version ?? "",
+                facts: answer?.facts)
+            report.nodes.append(node)
+            report.notes += ClusterSurvey.notes(on: node, nowMilliseconds: nowMilliseconds)
+            report.backupMilliseconds = max(report.backupMilliseconds, node.facts?.backupMilliseconds ?? 0)
+        }
+        if report.health == .well, report.notes.count > noteCount { report.health = .warning }
+        report.events = events
+        return report
+    }
+}
+
+extension ClusterSurvey {
+    fileprivate static func notes(on node: NodeReport, nowMilliseconds: Int64) -> [String] {
+        var notes = node.diskProblem.isEmpty ? [] : ["Node \(node.nodeID): \(node.diskProblem)."]
+        if node.lagEntryCount > lagEntryCountMax {
+            notes.append(
+                "Node \(node.nodeID) is \(node.lagEntryCount) entries behind. If this lasts, check its disk and processor."
+            )
+        }
+        if let end = node.facts?.certificateExpiryMilliseconds, end > 0,
+            end &- nowMilliseconds < certificateWarningMilliseconds
+        {
+            let days = max(0, end &- nowMilliseconds) / 86_400_000 + 1
+            notes.append(
+                "The certificate of node \(node.nodeID) expires within \(days) \(days == 1 ? "day" : "days"): renew it."
+            )
+        }
+        return notes
+    }
+}

@@ -1,0 +1,145 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralWorkflows
+
+/// Why runs wait, in words, and as a filter. The page, the commands and the log all show these.
+struct Explanation {
+    let group: WaitGroup
+    let reason: WaitReason
+    /// Of one run of the group.
+    let wait: Wait?
+    /// A polled queue whose name resembles that of a queue without workers.
+    let similarQueue: String?
+    private let isPolled: Bool
+    /// Workers poll the queue for the other kind of tasks.
+    private let isPolledOtherwise: Bool
+    private let isBusy: Bool
+
+    init(_ group: WaitGroup, _ reason: WaitReason, _ wait: Wait?, _ survey: WaitSurvey) {
+        (self.group, self.reason, self.wait) = (group, reason, wait)
+        let (queue, pollers) = (QueueName(group), survey.pollers)
+        isPolled = pollers[queue] != nil || !pollers.isComplete || group.queue == Execution.functionQueue
+        isPolledOtherwise =
+            pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
+        isBusy = survey.busyQueues.contains(queue)
+        similarQueue = reason == .noWorker && !isPolledOtherwise ? pollers.similar(to: queue) : nil
+    }
+
+    // MARK: - The filter
+
+    static func query(_ reasons: [WaitReason]) -> String {
+        let names = reasons.map { "'\($0.name)'" }.joined(separator: ", ")
+        return WaitColumn.reason.rawValue + (reasons.count == 1 ? " = \(names)" : " IN (\(names))")
+    }
+
+    /// Groups with the same one are one problem.
+    static func query(_ group: WaitGroup, _ reason: WaitReason) -> String {
+        let (queue, cause) = ((WaitColumn.queue.rawValue, group.queue), (WaitColumn.cause.rawValue, group.cause))
+        let type = (Column.type.rawValue, group.type)
+        let terms: [(String, String)] =
+            switch reason {
+            case .noWorker, .backlog: [queue]
+            case .limit: [group.kind == .admission ? type : queue, cause]
+            case .workflowTaskFails: [type, cause]
+            case .activityFails: [(WaitColumn.activity.rawValue, group.activity), cause]
+            default: []
+            }
+        return terms.reduce(query([reason])) { query, term in
+            let escaped = term.1.utf8.flatMap { $0 == 0x27 || $0 == 0x5C ? [$0, $0] : [$0] }
+            return "\(query) AND \(term.0) = '\(String(decoding: escaped, as: UTF8.self))'"
+        }
+    }
+
+    // MARK: - Words
+
+    private var isSwift: Bool { group.queue == Execution.functionQueue }
+    private var type: String { Self.short(group.type) }
+    private var queue: String { "\"\(Self.short(group.queue))\"" }
+    private var name: String { Self.short(wait?.name ?? group.activity) }
+    private var tasks: String { QueueName(group).isForActivities ? "activities" : "workflow tasks" }
+
+    private static func short(_ name: String) -> String { name.shortened(to: 100) }
+
+    /// The first line of the failure's message, after its type.
+    private func failure(_ type: String = "") -> String {
+        let line = wait?.message.split(whereSeparator: \.isNewline).first.map { "\"\(String($0).shortened(to: 200))\"" }
+        let parts = [type, line ?? ""].filter { !$0.isEmpty }
+        return (parts.isEmpty ? "." : ": " + parts.joined(separator: " "))
+            + (isPolled ? "" : " No worker polls \(queue) now.")
+    }
+
+    var summary: String {
+        switch reason {
+        case .noWorker:
+            let what =
+                isPolledOtherwise ? " for \(tasks)" : group.kind == .queuedActivity ? " for the activity \(name)" : ""
+            return "No worker polls the task queue \(queue)\(what)."
+                + (similarQueue.map { " Workers poll \"\(Self.short($0))\"." } ?? "")
+        case .workflowTaskFails:
+            switch group.cause {
+            case Wait.nonDeterminism: return "\(type) no longer replays\(failure(Wait.nonDeterminism))"
+            case Wait.unknownType: return "Unknown workflow type \(type)\(failure())"
+            case Wait.timeout: return "The workflow task of \(type) keeps timing out\(failure())"
+            default: return "The \(isSwift ? "code" : "workflow task") of \(type) keeps failing\(failure(group.cause))"
+            }
+        case .activityFails:
+            if group.cause == Wait.unknownType { return "Unknown activity type \(name)\(failure())" }
+            return "\(isSwift ? "Step" : "Activity") \(name) keeps failing\(failure(group.cause))"
+        case .backlog:
+            return "The task queue \(queue) has a backlog of \(tasks)."
+                + (isBusy ? " Some are running, and no worker asks for more." : " Its workers do not keep up.")
+        case .limit:
+            return group.kind == .admission
+                ? "Runs of \(type) wait for \(name.isEmpty ? "their limit" : name)."
+                : "A rate or a limit of the task queue \(queue) holds its \(tasks) back."
+        case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
+        case .workflowTask: return isSwift ? "its code" : "its workflow task"
+        case .activity: return "activity \(name)"
+        case .paused: return "paused activity \(name)"
+        case .child: return "child \(name)"
+        case .timer: return "a timer"
+        case .delayedStart: return "its start time"
+        default: return name.isEmpty ? "a signal" : "signal \(name)"
+        }
+    }
+
+    var remedy: String {
+        switch reason {
+        case .noWorker:
+            let start = "Start a worker for this queue. If one runs, check its address, namespace and role."
+            return similarQueue == nil
+                ? start : "If the name is a mistake, correct it and start these workflows again. " + start
+        case .workflowTaskFails: return remedyForCode
+        case .activityFails where isSwift: return "Mend what the step depends on. It is tried again by itself."
+        case .activityFails:
+            return group.cause == Wait.unknownType
+                ? "Register the activity with the workers of \(queue), or correct its name in the workflow."
+                : "Mend the activity or what it depends on. It is tried again by itself; you can also pause it."
+        case .backlog:
+            return isBusy
+                ? "If its workers are busy, add workers or slots. If they are gone, start them again."
+                : "Add workers, or let each execute more tasks at once."
+        case .limit:
+            return "Wait, or raise the limit: 'raftoral limit list' and 'raftoral queue describe' show it."
+        default: return ""
+        }
+    }
+
+    private var remedyForCode: String {
+        switch group.cause {
+        case Wait.nonDeterminism:
+            isSwift
+                ? "Deploy the former code again, and guard the change with a patch or a new version."
+                : "Deploy the former code again and guard the change with a patch, or reset these workflows."
+        case Wait.unknownType:
+            isSwift
+                ? "Register the workflow on all nodes."
+                : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
+        case Wait.timeout: "Look for workflow code that blocks, and at the log of the workers."
+        case Wait.codec: "Give all nodes the codec and its keys, and restart them."
+        default: "Mend the code and deploy it. The workflows then continue by themselves."
+        }
+    }
+}

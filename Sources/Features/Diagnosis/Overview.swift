@@ -1,0 +1,147 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+// The part of the overview that is about workflows.
+extension WaitSurvey {
+    /// Problems that the overview explains. It counts the others.
+    static let problemCountMax = 100
+    /// Workflow types that the overview lists.
+    static let typeCountMax = 200
+    /// Workflow types that the overview names for one problem.
+    private static let namedTypeCountMax = 10
+
+    /// - Parameter names: of the namespaces of the survey.
+    func overview(_ names: [Namespace.Number: String]) throws(StorageError) -> GetOverviewResponse {
+        var overview = GetOverviewResponse(
+            cluster: ClusterReport(), stuckQuery: Explanation.query(WaitReason.stuck),
+            nowMilliseconds: pollers.nowMilliseconds,
+            learnsAboutWorkers: pollers.hasLeader && !pollers.isComplete)
+        let problems = groupedProblems
+        for entries in problems.prefix(Self.problemCountMax) { overview.problems.append(try problem(entries, names)) }
+        overview.omittedProblemCount = UInt32(problems.count - overview.problems.count)
+        overview.stuckCount = problems.reduce(0) { $0 + Self.count($1) }
+        overview.waiting = WaitReason.all.filter { !$0.isStuck }.map { reason in
+            WaitCount(
+                reason: reason, count: Self.count(entries.filter { $0.reason == reason }),
+                query: Explanation.query([reason]))
+        }.filter { $0.count > 0 }
+        let types = try typeReports(names)
+        overview.types = Array(types.prefix(Self.typeCountMax))
+        overview.omittedTypeCount = UInt32(types.count - overview.types.count)
+        for namespace in names.keys {
+            let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
+            overview.runningCount += UInt64(clamping: try database.number(sql, .integer(Int64(namespace))))
+        }
+        overview.health = problems.isEmpty ? .well : .warning
+        overview.verdict = Self.verdict(overview, problemCount: problems.count)
+        return overview
+    }
+
+    private static func count(_ entries: [Entry]) -> UInt64 {
+        entries.reduce(0) { $0 + UInt64(clamping: $1.group.count) }
+    }
+
+    private static func verdict(_ overview: GetOverviewResponse, problemCount: Int) -> String {
+        func workflows(_ count: UInt64) -> String { count == 1 ? "1 workflow is" : "\(count) workflows are" }
+        guard problemCount == 0 else {
+            return "\(workflows(overview.stuckCount)) stuck\(problemCount == 1 ? "" : ", for \(problemCount) reasons")."
+        }
+        return overview.runningCount == 0
+            ? "No workflow is running." : "\(workflows(overview.runningCount)) running, and none is stuck."
+    }
+
+    /// The largest first; each with its oldest group first.
+    private var groupedProblems: [[Entry]] {
+        let stuck = entries.filter(\.reason.isStuck).ordered {
+            ($0.oldest?.sinceMilliseconds ?? 0, $0.group.id) < ($1.oldest?.sinceMilliseconds ?? 0, $1.group.id)
+        }
+        var (places, problems): ([UTF8Key: Int], [[Entry]]) = ([:], [])
+        for entry in stuck {
+            let key = UTF8Key("\(entry.group.namespace) \(Explanation.query(entry.group, entry.reason))")
+            if let place = places[key] {
+                problems[place].append(entry)
+            } else {
+                places[key] = problems.count
+                problems.append([entry])
+            }
+        }
+        return problems.map { (count: Self.count($0), entries: $0) }.ordered { $0.count > $1.count }.map(\.entries)
+    }
+
+    private func problem(_ entries: [Entry], _ names: [Namespace.Number: String]) throws(StorageError)
+        -> WorkflowProblem
+    {
+        let (group, reason) = (entries[0].group, entries[0].reason)
+        var run: Execution?
+        if let oldest = entries[0].oldest { run = try self.run(oldest.run) }
+        let wait = run?.wait(awaitedMessage: nil)
+        let explanation = Explanation(group, reason, wait, self)
+        return WorkflowProblem(
+            reason: reason, namespace: names[group.namespace] ?? "", count: Self.count(entries),
+            summary: explanation.summary, remedy: explanation.remedy,
+            sinceMilliseconds: entries[0].oldest?.sinceMilliseconds ?? 0, query: Explanation.query(group, reason),
+            workflowTypes: Set(entries.map { UTF8Key($0.group.type) }).ordered().prefix(Self.namedTypeCountMax).map(
+                \.text),
+            taskQueue: group.queue, similarTaskQueue: explanation.similarQueue ?? "",
+            activityType: QueueName(group).isForActivities ? wait?.name ?? "" : "", cause: group.cause,
+            failureMessage: wait?.message ?? "", attempt: wait?.attempt ?? 0, buildID: wait?.buildID ?? "",
+            workflowID: run?.request.workflowID ?? "", runID: run?.state.runID ?? "")
+    }
+
+    /// Those with most stuck runs first, then those with most running ones.
+    private func typeReports(_ names: [Namespace.Number: String]) throws(StorageError) -> [TypeReport] {
+        struct Key: Hashable {
+            let namespace: Int64
+            let type: UTF8Key
+        }
+        var reports: [Key: TypeReport] = [:]
+        let zeros = [UInt64](repeating: 0, count: Int(RecentEnds.periodCount))
+        func change(_ namespace: Int64, _ type: String, _ body: (inout TypeReport) -> Void) {
+            let key = Key(namespace: namespace, type: UTF8Key(type))
+            guard let name = names[Namespace.Number(clamping: namespace)],
+                reports[key] != nil || reports.count < Self.groupCountMax
+            else { return }
+            body(
+                &reports[key, default: TypeReport(namespace: name, type: type, endedCounts: zeros, failedCounts: zeros)]
+            )
+        }
+        for entry in entries where entry.reason.isStuck {
+            change(Int64(entry.group.namespace), entry.group.type) {
+                $0.stuckCount += UInt64(clamping: entry.group.count)
+            }
+        }
+        for namespace in names.keys.ordered().map(Int64.init) {
+            try database.each("SELECT type, status, count FROM run_counts WHERE namespace = ?", [.integer(namespace)]) {
+                row in
+                let count = UInt64(clamping: row.integer(2))
+                change(namespace, row.text(0)) {
+                    switch Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.integer(1))) {
+                    case .running: $0.runningCount += count
+                    case .completed: $0.completedCount += count
+                    case .failed, .timedOut: $0.failedCount += count
+                    default: break
+                    }
+                }
+            }
+        }
+        let last = pollers.nowMilliseconds / RecentEnds.periodMilliseconds
+        let first = last - RecentEnds.periodCount + 1
+        try database.each(
+            "SELECT namespace, type, period, ended, failed FROM recent_ends WHERE period BETWEEN ? AND ?",
+            [.integer(first), .integer(last)]
+        ) { row in
+            change(row.integer(0), row.text(1)) {
+                $0.endedCounts[Int(row.integer(2) - first)] = UInt64(clamping: row.integer(3))
+                $0.failedCounts[Int(row.integer(2) - first)] = UInt64(clamping: row.integer(4))
+            }
+        }
+        return reports.ordered {
+            ($1.value.stuckCount, $1.value.runningCount, $0.key.type, $0.key.namespace)
+                < ($0.value.stuckCount, $0.value.runningCount, $1.key.type, $1.key.namespace)
+        }.map(\.value)
+    }
+}

@@ -1,0 +1,66 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTelemetry
+import RaftoralWorkflows
+
+/// What this node says of itself, to the other members and in its metrics.
+final class OwnFacts: GroupService {
+    private unowned let workflows: Workflows
+    private let node: NodeContext
+    private let startedMilliseconds: Int64
+    /// When somebody asked last. Nil: it is not known.
+    private var diskFreeByteCount: UInt64?
+    private var isMeasuring = false
+
+    init(_ workflows: Workflows) {
+        (self.workflows, node) = (workflows, workflows.node)
+        startedMilliseconds = node.clock.wallMilliseconds
+        measureDisk()
+    }
+
+    /// Only the first caller waits, so that a disk that hangs does not keep the node from saying so.
+    private func measureDisk(completion: @escaping () -> Void = {}) {
+        guard !isMeasuring else { return completion() }
+        isMeasuring = true
+        let (disk, directory) = (node.environment.disk, node.configuration.dataDirectory)
+        node.environment.work.perform {
+            try? disk.availableByteCount(directory)
+        } completion: { [self] count in
+            (diskFreeByteCount, isMeasuring) = (count, false)
+            completion()
+        }
+    }
+
+    func getNodeReport(_ call: any ServiceCall, _: GetNodeReportRequest) {
+        measureDisk { [self, workflows] in
+            let expiry = node.configuration.metrics.value(ofGauge: "raftoral_tls_certificate_expiry_seconds") ?? 0
+            let facts = NodeFacts(
+                startedMilliseconds: startedMilliseconds, memoryBytes: node.residentByteCount(),
+                cacheBytes: UInt64(clamping: workflows.engine.cache.byteCount),
+                cacheBytesMax: UInt64(clamping: workflows.engine.limits.cacheByteCountMax),
+                diskFreeBytes: diskFreeByteCount ?? 0,
+                certificateExpiryMilliseconds: Int64(exactly: expiry * 1_000) ?? 0,
+                backupMilliseconds: node.history.backupMilliseconds)
+            call.respond(
+                GetNodeReportResponse(
+                    nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,
+                    appliedIndex: workflows.group.appliedIndex, diskProblem: workflows.group.diskProblem ?? ""))
+        }
+    }
+
+    func collect(into exposition: inout Exposition) {
+        exposition.gauge(
+            "raftoral_backup_timestamp_seconds",
+            "When this node last sent a whole backup, in Unix time. 0: not since it started.",
+            Double(node.history.backupMilliseconds) / 1_000)
+        if let diskFreeByteCount {
+            exposition.gauge(
+                "raftoral_disk_free_bytes", "Free space for the data directory, at the scrape before.",
+                diskFreeByteCount)
+        }
+        measureDisk()
+    }
+}

@@ -1,0 +1,57 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralWorkflows
+
+/// The workflow tasks or the activities of one task queue.
+struct QueueName: Hashable, Sendable {
+    let namespace: Namespace.Number
+    let name: UTF8Key
+    let isForActivities: Bool
+
+    init(_ namespace: Namespace.Number, _ name: String, isForActivities: Bool) {
+        (self.namespace, self.name, self.isForActivities) = (namespace, UTF8Key(name), isForActivities)
+    }
+
+    init(_ group: WaitGroup) {
+        let isForActivities = [.queuedActivity, .activityFails, .activity, .paused].contains(group.kind)
+        self.init(group.namespace, group.queue, isForActivities: isForActivities)
+    }
+}
+
+/// Which queues have workers, as the leader has reported it.
+struct Pollers: Sendable {
+    let queues: [PolledQueue]
+    /// A queue that is not among them has no worker.
+    let isComplete: Bool
+    let hasLeader: Bool
+    let nowMilliseconds: Int64
+    private let places: [QueueName: Int]
+
+    /// - Parameter ownMilliseconds: the time, if no leader has answered.
+    init(_ answer: GetPollersResponse?, ownMilliseconds: Int64 = 0) {
+        (queues, isComplete, hasLeader) = (answer?.queues ?? [], answer?.isComplete ?? false, answer != nil)
+        nowMilliseconds = answer?.nowMilliseconds ?? ownMilliseconds
+        let names = queues.map {
+            QueueName($0.namespaceNumber, $0.report.name, isForActivities: $0.report.isForActivities)
+        }
+        places = Dictionary(zip(names, queues.indices)) { first, _ in first }
+    }
+
+    static func ask(_ workflows: Workflows, detailing namespace: String = "", completion: @escaping (Pollers) -> Void) {
+        workflows.askForPollers(detailing: namespace) {
+            let time = max(workflows.engine.newestMilliseconds, workflows.node.clock.wallMilliseconds)
+            completion(Pollers($0, ownMilliseconds: time))
+        }
+    }
+
+    subscript(queue: QueueName) -> QueueReport? { places[queue].map { queues[$0].report } }
+
+    /// A polled queue whose name differs by a typing mistake.
+    func similar(to queue: QueueName) -> String? {
+        let names = queues.lazy.filter {
+            $0.namespaceNumber == queue.namespace && $0.report.isForActivities == queue.isForActivities
+        }.map(\.report.name)
+        return queue.name.text.closest(among: names, mistakeCountMax: min(max(1, queue.name.text.utf8.count / 4), 2))
+    }
+}

@@ -1,0 +1,83 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralClusterClient
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralTelemetry
+import RaftoralWorkflows
+
+/// On the leader: logs each problem when it begins and when it ends, and keeps the metrics on waiting workflows.
+final class ProblemWatch: GroupService {
+    /// Problems that one check logs as new, and as over. The others follow with the next check.
+    private static let lineCountMax = 8
+
+    private unowned let workflows: Workflows
+    private var checkAt: Nanoseconds = 0
+    private var check: Cancellation?
+    /// By their namespaces and filters.
+    private var logged: [UTF8Key: WorkflowProblem] = [:]
+    private var metrics = WaitMetrics()
+
+    init(_ workflows: Workflows) { self.workflows = workflows }
+
+    func reconcile(now: Nanoseconds) {
+        guard now >= checkAt, check == nil else { return }
+        let node = workflows.node
+        checkAt = now + .milliseconds(node.limits.node.problemCheckMilliseconds)
+        guard workflows.group.isLeader else {
+            (logged, metrics) = ([:], WaitMetrics())
+            return
+        }
+        let names = Dictionary(uniqueKeysWithValues: workflows.engine.namespaces.all.map { ($0.number, $0.name) })
+        let (cancellation, group) = (Cancellation(), workflows.group)
+        check = cancellation
+        Pollers.ask(workflows) { [weak self, index = workflows.engine.changedIndex, id = group.id] pollers in
+            group.readStore(after: index, until: cancellation) { database throws(StorageError) in
+                let survey = try WaitSurvey(of: names.keys.ordered(), pollers, group: id, database)
+                let overview = try survey.overview(names)
+                return (overview, WaitMetrics(survey, overview.types, names))
+            } completion: { (result: Result<(GetOverviewResponse, WaitMetrics), StorageError>) in
+                guard let self else { return }
+                self.check = nil
+                guard node.phase == .running, case .success(let (overview, metrics)) = result else { return }
+                self.metrics = metrics
+                self.log(overview, node)
+            }
+        }
+    }
+
+    private func log(_ overview: GetOverviewResponse, _ node: NodeContext) {
+        let keys = overview.problems.map { UTF8Key("\($0.namespace) \($0.query)") }
+        // A problem may only have become smaller than the ones that are listed.
+        if overview.omittedProblemCount == 0 {
+            for key in logged.keys.ordered().filter({ !keys.contains($0) }).prefix(Self.lineCountMax) {
+                guard let problem = logged.removeValue(forKey: key) else { continue }
+                node.log(
+                    .warning, "workflows are no longer stuck",
+                    [
+                        "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
+                        "query": "\(problem.query)",
+                    ])
+            }
+        }
+        let new = zip(keys, overview.problems).filter { logged[$0.0] == nil }
+        for (key, problem) in new.prefix(Self.lineCountMax) where logged.count < 10 * WaitSurvey.problemCountMax {
+            logged[key] = problem
+            node.log(
+                .warning, "workflows are stuck",
+                [
+                    "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
+                    "count": "\(problem.count)",
+                    "cause": "\(problem.summary)", "remedy": "\(problem.remedy)", "workflow": "\(problem.workflowID)",
+                    "query": "\(problem.query)",
+                ])
+        }
+    }
+
+    func stop() { check?.set() }
+
+    func collect(into exposition: inout Exposition) {
+        (workflows.group.isLeader ? metrics : WaitMetrics()).collect(into: &exposition)
+    }
+}

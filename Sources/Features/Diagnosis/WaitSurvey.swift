@@ -1,0 +1,134 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// The reason of each group of waiting runs. Made and used on a thread of the store; it reads a few rows for each group.
+struct WaitSurvey {
+    struct Entry {
+        let group: WaitGroup
+        var reason: WaitReason
+        /// The run that has waited longest, where the group could be stuck.
+        var oldest: (sinceMilliseconds: Int64, run: LogIndex)?
+    }
+
+    /// A task in a queue without workers is stuck after this time.
+    static let unpolledMillisecondsMax: Int64 = 10_000
+    /// A task in a queue with workers, or a run that waits for a limit, is stuck after this time.
+    static let queuedMillisecondsMax: Int64 = 60_000
+    /// Groups of waiting runs that one diagnosis looks at, of those that could be stuck, and of the others. A group is a workflow
+    /// type with a reason, a queue and a cause.
+    static let groupCountMax = 2_000
+
+    let pollers: Pollers
+    let database: StateDatabase
+    private(set) var entries: [Entry] = []
+    /// No worker polls them, but activities are running.
+    private(set) var busyQueues: Set<QueueName> = []
+    private let reader: RunReader
+
+    init(of namespaces: [Namespace.Number], _ pollers: Pollers, group: GroupID, _ database: StateDatabase)
+        throws(StorageError)
+    {
+        (self.pollers, self.database, reader) = (pollers, database, RunReader(database, group: group))
+        let last = Wait.Kind.activityFails.rawValue
+        for kinds in ["kind <= \(last)", "kind > \(last)"] {
+            let end = entries.count + Self.groupCountMax
+            for namespace in namespaces where entries.count < end {
+                try database.each(
+                    "SELECT \(WaitGroup.columns) FROM wait_groups WHERE namespace = ? AND \(kinds) ORDER BY count DESC LIMIT ?",
+                    [.integer(Int64(namespace)), .integer(Int64(end - entries.count))]
+                ) {
+                    let group = WaitGroup($0)
+                    entries.append(Entry(group: group, reason: WaitReason(group.kind)))
+                }
+            }
+        }
+        for place in entries.indices where entries[place].group.kind.rawValue <= last {
+            entries[place].oldest = try oldest(of: entries[place].group)
+        }
+        try judgeQueues()
+    }
+
+    private func oldest(of group: WaitGroup) throws(StorageError) -> (Int64, LogIndex)? {
+        let key: [StateValue] = [.integer(Int64(group.namespace)), .integer(group.id)]
+        func first(_ index: String, _ rest: String) throws(StorageError) -> (Int64, LogIndex)? {
+            try database.first(
+                "SELECT since_ms, run FROM run_waits INDEXED BY \(index) WHERE namespace = ? AND wait = ? \(rest) LIMIT 1",
+                key
+            ) { ($0.integer(0), LogIndex($0.number(1))) }
+        }
+        // Runs of earlier releases lack the time.
+        if let found = try first("waits_by_age", "AND since_ms > 0 ORDER BY since_ms") { return found }
+        return try first("waits_by_group", "")
+    }
+
+    /// Without its events. Nil: there is none, or it is damaged.
+    func run(_ index: LogIndex) throws(StorageError) -> Execution? {
+        let sql = "SELECT \(RunReader.columns) FROM run_states WHERE run = ?"
+        return try database.first(sql, [.number(index.rawValue)]) { try? reader.run(from: $0) } ?? nil
+    }
+
+    /// All runs that wait in one queue have the same reason: that of its oldest task.
+    private mutating func judgeQueues() throws(StorageError) {
+        var oldest: [QueueName: (sinceMilliseconds: Int64, run: LogIndex)] = [:]
+        for entry in entries where entry.group.isQueued {
+            let queue = QueueName(entry.group)
+            if let own = entry.oldest, oldest[queue].map({ own < $0 }) ?? true { oldest[queue] = own }
+        }
+        let running = Set(entries.lazy.filter { $0.group.kind == .activity }.map { QueueName($0.group) })
+        for (queue, task) in oldest where queue.isForActivities && pollers[queue] == nil {
+            let isRunning = try run(task.run)?.activities.contains {
+                $0.startedIndex > 0 && $0.attributes.taskQueue?.name.isExactly(queue.name.text) == true
+            }
+            if running.contains(queue) || isRunning == true { busyQueues.insert(queue) }
+        }
+        for (place, entry) in entries.enumerated() {
+            if entry.group.isQueued, let task = oldest[QueueName(entry.group)] {
+                entries[place].reason = reason(in: QueueName(entry.group), since: task.sinceMilliseconds)
+            } else if entry.group.kind == .admission, let since = entry.oldest?.sinceMilliseconds, pollers.hasLeader,
+                pollers.nowMilliseconds &- since > Self.queuedMillisecondsMax
+            {
+                entries[place].reason = .limit
+            }
+        }
+    }
+
+    func reason(in queue: QueueName, since milliseconds: Int64) -> WaitReason {
+        let (age, report) = (pollers.nowMilliseconds &- milliseconds, pollers[queue])
+        guard report != nil || pollers.isComplete else { return .queued }
+        if report == nil, !busyQueues.contains(queue) {
+            return age >= Self.unpolledMillisecondsMax ? .noWorker : .queued
+        }
+        return age <= Self.queuedMillisecondsMax ? .queued : report?.holdsTasksBack == true ? .limit : .backlog
+    }
+}
+
+extension WaitGroup {
+    var isQueued: Bool { kind == .queuedWorkflowTask || kind == .queuedActivity }
+}
+
+extension WaitReason {
+    static let stuck: [WaitReason] = [.noWorker, .workflowTaskFails, .activityFails, .backlog, .limit]
+    static let all = stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
+
+    /// As long as no queue is judged.
+    init(_ kind: Wait.Kind) {
+        self =
+            switch kind {
+            case .queuedWorkflowTask, .queuedActivity, .admission: .queued
+            case .workflowTaskFails: .workflowTaskFails
+            case .activityFails: .activityFails
+            case .workflowTask: .workflowTask
+            case .activity: .activity
+            case .paused: .paused
+            case .child: .child
+            case .timer: .timer
+            case .delayedStart: .delayedStart
+            case .signal: .signal
+            }
+    }
+
+    var isStuck: Bool { Self.stuck.contains(self) }
+}

@@ -1,0 +1,50 @@
+import RaftoralBase
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// The table `recent_ends`: how many runs of each type have ended in each period of the last hour.
+package struct RecentEnds {
+    private struct Key: Hashable {
+        let period: Int64
+        let namespace: Int64
+        let type: UTF8Key
+    }
+
+    package static let periodMilliseconds: Int64 = 300_000
+    package static let periodCount: Int64 = 12
+
+    static let creation = """
+        CREATE TABLE IF NOT EXISTS recent_ends (
+            period INTEGER, namespace INTEGER, type TEXT, ended INTEGER NOT NULL, failed INTEGER NOT NULL,
+            PRIMARY KEY (period, namespace, type)) WITHOUT ROWID;
+        """
+
+    private var counts: [Key: (ended: Int64, failed: Int64)] = [:]
+
+    mutating func add(_ state: ExecutionState) {
+        let key = Key(
+            period: state.closedMilliseconds / Self.periodMilliseconds, namespace: Int64(state.namespace),
+            type: UTF8Key(state.request.workflowType?.name ?? ""))
+        let old = counts[key] ?? (0, 0)
+        counts[key] = (old.ended + 1, old.failed + (state.status == .failed || state.status == .timedOut ? 1 : 0))
+    }
+
+    mutating func finish(in database: StateDatabase) throws(StorageError) {
+        guard !counts.isEmpty else { return }
+        let ordered = counts.ordered {
+            ($0.key.period, $0.key.namespace, $0.key.type) < ($1.key.period, $1.key.namespace, $1.key.type)
+        }
+        for (key, count) in ordered {
+            try database.execute(
+                """
+                INSERT INTO recent_ends VALUES (?, ?, ?, ?, ?)
+                ON CONFLICT DO UPDATE SET ended = ended + excluded.ended, failed = failed + excluded.failed
+                """, .integer(key.period), .integer(key.namespace), .text(key.type.text), .integer(count.ended),
+                .integer(count.failed))
+        }
+        try database.execute(
+            "DELETE FROM recent_ends WHERE period <= (SELECT max(period) FROM recent_ends) - ?",
+            .integer(Self.periodCount))
+        counts = [:]
+    }
+}

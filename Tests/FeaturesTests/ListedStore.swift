@@ -25,6 +25,7 @@ struct ListedRun: Sendable {
     var eventCount: Int64 = 0
     /// As JSON. `Note` has the stated type Text.
     var attributes: [String: String] = [:]
+    var shape: @Sendable (inout ExecutionState) -> Void = { _ in }
 
     var end: Int64 { status == 1 ? RunTables.openMilliseconds : closed }
 
@@ -41,6 +42,7 @@ struct ListedRun: Sendable {
         state.parent = parent.map { ParentExecution(execution: .init(workflowID: $0, runID: "of-" + $0)) }
         state.root = root.map { .init(workflowID: $0, runID: "of-" + $0) }
         (state.executionMilliseconds, state.namespace) = (started, namespace)
+        shape(&state)
         guard let event = EventLog.Piece(firstID: eventCount, [0x0A, 0]) else {
             invariantBroken("an empty event is a history")
         }

@@ -24,7 +24,7 @@ importlib.import_module("temporal_feature_scenes")
 EXCEPTIONS = {
     "announces a feature that we do not have": [
         "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments", "Capabilities.nexus",
-        "Capabilities.standalone_activit*", "Capabilities.reported_problems_search_attribute",
+        "Capabilities.standalone_activit*",
         "Capabilities.poller_autoscaling", "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],

@@ -115,6 +115,12 @@ final class CacheTests: XCTestCase {
             ("count(*) FROM run_states", present.count),
             ("count(DISTINCT run) FROM run_events", present.count),
             ("sum(count) FROM run_counts", present.count),
+            ("count(*) FROM run_waits", present.count(where: \.isRunning)),
+            ("sum(count) FROM wait_groups", present.count(where: \.isRunning)),
+            (
+                "count(*) FROM wait_groups AS g WHERE count != (SELECT count(*) FROM run_waits WHERE namespace = g.namespace AND wait = g.wait)",
+                0
+            ),
         ]
         for (sql, sum) in sums { try require(Int(try small.number("SELECT " + sql)), sum, sql) }
         try require(small.engine.runCount, present.count, "the number of runs")

@@ -124,7 +124,7 @@ final class NamespaceTests: XCTestCase {
         group.propose(.registerNamespace(.init(record: .init(name: "shop")))) { _ in }
         group.commit()
         XCTAssertNil(group.newest("w2099", in: "shop"), "a namespace of the same name begins empty")
-        for table in ["run_states", "run_events", "run_tasks", "run_counts"] {
+        for table in ["run_states", "run_events", "run_tasks", "run_counts", "run_waits", "wait_groups"] {
             XCTAssertEqual(try group.number("SELECT count(*) FROM \(table)"), 1, table)
         }
         XCTAssertLessThan(try group.number("PRAGMA page_count"), pageCount / 4)

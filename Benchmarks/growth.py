@@ -144,6 +144,25 @@ class Growth:
             self.grow(node, "drain", self.scaled(200_000), "-b", 0)
             self.report(f"{count:,} runs that have only started: peak resident MiB", node.peak_mebibytes, MEBIBYTES_MAX)
 
+    def overview(self) -> None:
+        half = self.scaled(500_000)
+        with self.node() as node:
+            self.grow(node, "waiting", half, "-a", 0, "-b", 0)
+            self.grow(node, "backlog", half, "-b", 0, "-q", 20, "-x", "stuck")
+            wait_until("the runs without workers are stuck", lambda: node.stuck_count == half)
+
+            def milliseconds() -> float:
+                time.sleep(0.1)
+                began = time.monotonic()
+                node.call_path("/raftoral.DiagnosisService/GetOverview")
+                return 1000 * (time.monotonic() - began)
+
+            self.report(f"the overview of {2 * half:,} running runs, longest of 20 (ms)", max(milliseconds() for _ in range(20)), 200)
+            with ThreadPoolExecutor(1) as pool:
+                load = pool.submit(Grown, self.generator, node, "ended", self.scaled(10_000), *SMALL, "-R", 500, "-x", "load")
+                self.report("… while 500 workflows a second run", max(milliseconds() for _ in range(50)), 200)
+                load.result()
+
     def entities(self) -> None:
         count = self.scaled(1_000)
         with self.node() as node:
@@ -287,7 +306,7 @@ class Growth:
 # What runs a row, and the GiB of disk that it needs at full size.
 ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "waiting": (Growth.waiting, 16), "restart": (Growth.waiting, 14), "election": (Growth.waiting, 52),
-    "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
+    "overview": (Growth.overview, 3), "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
     "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
     "schedules": (schedules, 1),

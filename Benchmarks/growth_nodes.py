@@ -99,6 +99,10 @@ class Node:
         return sum(map(float, found))
 
     @property
+    def stuck_count(self) -> float:
+        return sum(map(float, re.findall(r"^raftoral_stuck_workflows{.*} (\S+)$", self.get("/metrics"), re.MULTILINE)))
+
+    @property
     def peak_mebibytes(self) -> float:
         found = re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())
         assert found
@@ -132,9 +136,11 @@ class Node:
 
     def call(self, method: str, *fields: bytes, timeout: float = 60) -> bytes:
         """In the namespace `default`, on a new connection: an old one would wait before it connects again."""
+        return self.call_path(f"/temporal.api.workflowservice.v1.WorkflowService/{method}", *fields, timeout=timeout)
+
+    def call_path(self, path: str, *fields: bytes, timeout: float = 60) -> bytes:
         with grpc.insecure_channel(self.address, options=[("grpc.use_local_subchannel_pool", 1)]) as channel:
-            send = channel.unary_unary(f"/temporal.api.workflowservice.v1.WorkflowService/{method}")
-            return bytes(send(field(1, b"default") + b"".join(fields), timeout=timeout))
+            return bytes(channel.unary_unary(path)(field(1, b"default") + b"".join(fields), timeout=timeout))
 
     def call_until_answered(self, method: str, *fields: bytes) -> bytes:
         deadline = time.monotonic() + 600

@@ -9,7 +9,7 @@ let imports: KeyValuePairs = [
     "Raft": "DequeModule",
     "Storage": "Raft CSQLite CChecksum DequeModule Glibc",
     "StorageTesting": "Storage",
-    "Transport": "CNGHTTP2 COpenSSLShims CZlib DequeModule Glibc",
+    "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib DequeModule Glibc",
     "Reactor": "CUV CUVShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
     "Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
@@ -155,6 +155,8 @@ let package = Package(
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
         library("CMicroHTTPD", pkgConfig: "libmicrohttpd", debian: "libmicrohttpd-dev"),
+        // It has no file for pkg-config.
+        .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
         shims("CSystemShims/CUVShims", "CUV"),
         shims("CSystemShims/CRequestCheck"),
         shims("CSystemShims/CChecksum"),

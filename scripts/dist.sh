@@ -40,6 +40,8 @@ archive zlib -l:libz.a
 archive libprotobuf-c -l:libprotobuf-c.a
 archive openssl -l:libssl.a -l:libcrypto.a -ldl -lpthread
 gnutls_stubs
+# http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.
+ln -sf "$("$(command -v clang || command -v cc)" -print-file-name=libhttp_parser.a)" "$out/lib/libhttp_parser.a"
 archive libmicrohttpd "-L$out/lib" -l:libmicrohttpd.a -l:libgnutls-stubs.a
 
 PKG_CONFIG_PATH=$out/pkgconfig "$@"

@@ -29,11 +29,15 @@ static int choose_alpn(
     void *argument) {
     (void)session;
     (void)argument;
-    for (unsigned int place = 0; place < count; place += 1u + in[place]) {
-        if (in[place] == 2 && place + 3 <= count && memcmp(in + place + 1, "h2", 2) == 0) {
-            *out = in + place + 1;
-            *out_count = 2;
-            return SSL_TLSEXT_ERR_OK;
+    static const char *const preferred[] = {"h2", "http/1.1"};
+    for (size_t choice = 0; choice < sizeof preferred / sizeof *preferred; choice++) {
+        size_t length = strlen(preferred[choice]);
+        for (unsigned int place = 0; place < count; place += 1u + in[place]) {
+            if (in[place] == length && place + length < count && memcmp(in + place + 1, preferred[choice], length) == 0) {
+                *out = in + place + 1;
+                *out_count = in[place];
+                return SSL_TLSEXT_ERR_OK;
+            }
         }
     }
     return SSL_TLSEXT_ERR_ALERT_FATAL;
@@ -275,6 +279,8 @@ int raftoral_tls_handshake(raftoral_tls_session *session) {
         int error = SSL_get_error(session, result);
         return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? 0 : -1;
     }
+    // A server tells the protocol by the first bytes: many clients of HTTP/1.1 name none.
+    if (SSL_is_server(session)) return 1;
     const unsigned char *protocol;
     unsigned int count;
     SSL_get0_alpn_selected(session, &protocol, &count);

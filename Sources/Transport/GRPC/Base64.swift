@@ -1,5 +1,5 @@
 /// Base64 (RFC 4648 §4) as metadata uses it: written without padding, read with or without.
-enum Base64 {
+package enum Base64 {
     private static let letters = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
     private static let values: [UInt8] = {
         var values = [UInt8](repeating: 0xFF, count: 256)
@@ -7,7 +7,7 @@ enum Base64 {
         return values
     }()
 
-    static func encode(_ bytes: [UInt8]) -> [UInt8] {
+    package static func encode(_ bytes: [UInt8]) -> [UInt8] {
         var encoded: [UInt8] = []
         encoded.reserveCapacity((bytes.count * 4 + 2) / 3)
         var bits: UInt32 = 0
@@ -22,6 +22,11 @@ enum Base64 {
         }
         if bitCount > 0 { encoded.append(letters[Int(bits << UInt32(6 - bitCount)) & 63]) }
         return encoded
+    }
+
+    /// Also reads the alphabet for URLs (RFC 4648 §5), as protobuf's JSON does.
+    package static func decode(eitherAlphabet text: [UInt8]) -> [UInt8]? {
+        decode(text.map { $0 == UInt8(ascii: "-") ? UInt8(ascii: "+") : $0 == UInt8(ascii: "_") ? 0x2F : $0 })
     }
 
     /// nil when `text` is not base64.

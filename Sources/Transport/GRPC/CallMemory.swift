@@ -14,9 +14,7 @@ extension HTTP2Connection {
     /// The last quarter is for calls that end soon.
     final var hasRoomForWaiting: Bool { callByteCount <= callByteCountMax / 4 * 3 }
 
-    private final var callByteCountMax: Int {
-        max(context.limits.reservedCallByteCount, context.limits.openCallByteCountMax - context.callByteCount)
-    }
+    private final var callByteCountMax: Int { context.callByteCountPerConnectionMax }
 
     final var tooManyCalls: GRPCStatus {
         GRPCStatus(
@@ -24,5 +22,20 @@ extension HTTP2Connection {
             "the \(streams.count) open calls of this connection use up its part of the server's "
                 + "\(context.limits.openCallByteCountMax) bytes for calls (wire.openCallByteCountMax): "
                 + "try again when some have ended")
+    }
+}
+
+extension HTTP2Context {
+    var callByteCountPerConnectionMax: Int {
+        max(limits.reservedCallByteCount, limits.openCallByteCountMax - callByteCount)
+    }
+
+    /// A connection may hold as much output as all of them leave free: the more of them hold something, the less each may, and
+    /// there is always room left for callers who take what they ask for.
+    func hasRoomForOutput(ofConnection byteCount: Int) -> Bool {
+        guard byteCount <= limits.outboundByteCountPerConnectionMax else { return false }
+        if byteCount <= limits.outboundByteCountMax - outboundByteCount - unsentByteCount { return true }
+        onOutputExceeded()
+        return false
     }
 }

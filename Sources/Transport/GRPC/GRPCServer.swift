@@ -8,8 +8,10 @@ public final class GRPCServer {
     let context: HTTP2Context
     let routes = RouteTable()
     private var connections: [ServerConnection] = []
+    /// Those that speak HTTP/1.1, or have not shown yet what they speak.
+    private var plainConnections: [HTTP1Connection] = []
     private var drainCompletion: (() -> Void)?
-    private var isDraining = false
+    private(set) var isDraining = false
     /// Where the next look for an idle connection begins.
     private var idleSearchIndex = 0
     private var drainTimer: TimerAction?
@@ -18,16 +20,21 @@ public final class GRPCServer {
     /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
     public var authorize: ((Caller) -> GRPCStatus?)?
 
+    /// Gets the requests that are not gRPC, over HTTP/1.1 and HTTP/2. It answers or asks for the body before it returns.
+    /// Nil: the server speaks gRPC only.
+    package var serveHTTP: ((HTTPExchange) -> Void)?
+
     /// While it is set, the server sends its clients away, and their calls fail with it (`Method.Dismissal`).
     package var dismissal: GRPCStatus? {
         didSet {
             guard let dismissal, oldValue == nil else { return }
             for connection in connections { connection.dismiss(dismissal) }
+            for connection in plainConnections { connection.dismiss(dismissal) }
         }
     }
 
     public internal(set) var openCallCount = 0
-    public var connectionCount: Int { connections.count }
+    public var connectionCount: Int { connections.count + plainConnections.count }
 
     public init(clock: any Clock, turns: any Turns, limits: WireLimits) {
         context = HTTP2Context(clock: clock, turns: turns, limits: limits)
@@ -57,16 +64,35 @@ public final class GRPCServer {
     /// Takes over a connection that a listener accepted. When there are too many, one without calls makes room for it.
     /// Closed at once when there is none, or while draining.
     public func accept(_ connection: any Connection) {
-        guard !isDraining, connections.count < context.limits.connectionCountMax || closeIdleConnection(),
-            let accepted = try? ServerConnection(connection, server: self)
+        guard !isDraining, connectionCount < context.limits.connectionCountMax || closeIdleConnection(),
+            serveHTTP != nil || startHTTP2(on: connection) != nil
         else {
             context.counters.refusedConnectionCount += 1
             return connection.close()
         }
         context.counters.acceptedConnectionCount += 1
+        guard serveHTTP != nil else { return }
+        let accepted = HTTP1Connection(connection, server: self)
+        accepted.index = plainConnections.count
+        plainConnections.append(accepted)
+        connection.handler = accepted
+    }
+
+    private func startHTTP2(on connection: any Connection) -> ServerConnection? {
+        guard let accepted = try? ServerConnection(connection, server: self) else { return nil }
         accepted.index = connections.count
         connections.append(accepted)
         connection.handler = accepted
+        return accepted
+    }
+
+    /// - Parameter bytes: all that the connection has read.
+    func continueAsHTTP2(_ plain: HTTP1Connection, after bytes: UnsafeRawBufferPointer) {
+        let connection = startHTTP2(on: plain.transport)
+        remove(plain)
+        guard let connection else { return plain.transport.close() }
+        connection.connectionDidRead(bytes)
+        if isDraining, connection.phase != .closed { connection.startDrain() }
     }
 
     /// An answer found no room beside what waits to be taken. Whoever takes nothing from now on has to go, so that
@@ -74,6 +100,7 @@ public final class GRPCServer {
     func outputExceeded() {
         guard stallTimer.timerIndex < 0 else { return }
         for connection in connections { connection.markOutput() }
+        for connection in plainConnections { connection.markOutput() }
         context.timers.set(stallTimer, at: context.clock.now + .milliseconds(context.limits.stalledOutputMilliseconds))
     }
 
@@ -82,16 +109,26 @@ public final class GRPCServer {
             context.counters.stalledConnectionCount += 1
             connection.abort("the caller takes nothing, and its answers fill the node's memory")
         }
+        for connection in plainConnections where connection.isOutputStalled {
+            context.counters.stalledConnectionCount += 1
+            connection.abort()
+        }
     }
 
     /// A client connects again when it has a call. False: all that were looked at have calls.
     private func closeIdleConnection() -> Bool {
-        for _ in 0..<min(connections.count, context.limits.idleSearchCountMax) {
-            idleSearchIndex = idleSearchIndex + 1 < connections.count ? idleSearchIndex + 1 : 0
-            let candidate = connections[idleSearchIndex]
-            guard candidate.streams.isEmpty else { continue }
+        for _ in 0..<min(connectionCount, context.limits.idleSearchCountMax) {
+            idleSearchIndex = idleSearchIndex + 1 < connectionCount ? idleSearchIndex + 1 : 0
+            if idleSearchIndex < connections.count {
+                let candidate = connections[idleSearchIndex]
+                guard candidate.streams.isEmpty else { continue }
+                candidate.closeForAnother()
+            } else {
+                let candidate = plainConnections[idleSearchIndex - connections.count]
+                guard candidate.isIdle else { continue }
+                candidate.abort()
+            }
             context.counters.evictedConnectionCount += 1
-            candidate.closeForAnother()
             return true
         }
         return false
@@ -105,7 +142,16 @@ public final class GRPCServer {
             connections[connection.index] = last
             last.index = connection.index
         }
-        if connections.isEmpty { drained() }
+        if connectionCount == 0 { drained() }
+    }
+
+    func remove(_ connection: HTTP1Connection) {
+        let last = plainConnections.removeLast()
+        if last !== connection {
+            plainConnections[connection.index] = last
+            last.index = connection.index
+        }
+        if connectionCount == 0 { drained() }
     }
 
     /// Tells every peer to open no more calls, lets the open ones finish, closes; what is left after `grace` is cut.
@@ -118,7 +164,8 @@ public final class GRPCServer {
         }
         isDraining = true
         for connection in connections { connection.startDrain() }
-        if connections.isEmpty { return drained() }
+        for connection in plainConnections { connection.startDrain() }
+        if connectionCount == 0 { return drained() }
         let timer = TimerAction { [weak self] in self?.cut() }
         if let drainTimer { context.timers.remove(drainTimer) }
         drainTimer = timer
@@ -127,6 +174,7 @@ public final class GRPCServer {
 
     private func cut() {
         for connection in connections { connection.abort("the server shuts down") }
+        for connection in plainConnections { connection.abort() }
     }
 
     private func drained() {
@@ -135,6 +183,7 @@ public final class GRPCServer {
         if let drainTimer { context.timers.remove(drainTimer) }
         // Nothing comes any more: release what the handlers hold.
         routes.removeAll()
+        serveHTTP = nil
         context.postpone(completion)
     }
 }

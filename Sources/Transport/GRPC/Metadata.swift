@@ -109,25 +109,29 @@ struct CapturedMetadata {
     /// Values that cannot be decoded are left out.
     func decoded() -> Metadata {
         var metadata = Metadata()
+        forEach { name, field in
+            if name.hasSuffix("-bin") {
+                for part in field.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false) {
+                    let trimmed = part.drop { $0 == 0x20 }
+                    if let decoded = Base64.decode(trimmed) { metadata.add(name, bytes: decoded) }
+                }
+            } else {
+                metadata.add(name, String(decoding: field, as: UTF8.self))
+            }
+        }
+        return metadata
+    }
+
+    func forEach(_ body: (_ name: String, _ value: Slice<UnsafeRawBufferPointer>) -> Void) {
         bytes.withUnsafeBytes { bytes in
             var index = 0
             while index < bytes.count {
                 let nameCount = Int(bytes.loadUnaligned(fromByteOffset: index, as: UInt32.self))
                 let valueCount = Int(bytes.loadUnaligned(fromByteOffset: index + 4, as: UInt32.self))
                 let value = index + 8 + nameCount
-                let name = String(decoding: bytes[index + 8..<value], as: UTF8.self)
-                let field = bytes[value..<value + valueCount]
-                if name.hasSuffix("-bin") {
-                    for part in field.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false) {
-                        let trimmed = part.drop { $0 == 0x20 }
-                        if let decoded = Base64.decode(trimmed) { metadata.add(name, bytes: decoded) }
-                    }
-                } else {
-                    metadata.add(name, String(decoding: field, as: UTF8.self))
-                }
+                body(String(decoding: bytes[index + 8..<value], as: UTF8.self), bytes[value..<value + valueCount])
                 index = value + valueCount
             }
         }
-        return metadata
     }
 }

@@ -35,10 +35,10 @@ struct OutgoingMessages {
         }
     }
 
-    /// Bytes that are no message: the line of text that a caller gets who speaks no gRPC.
-    mutating func append(text: String) {
-        rest.append(Array(text.utf8))
-        byteCount += text.utf8.count
+    /// Bytes that are no message: the answer to a caller who speaks no gRPC.
+    mutating func append(raw bytes: [UInt8]) {
+        rest.append(bytes)
+        byteCount += bytes.count
     }
 
     mutating func removeAll() { self = OutgoingMessages() }

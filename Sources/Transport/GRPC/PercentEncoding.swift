@@ -1,5 +1,5 @@
 /// The percent-encoding of `grpc-message`: every byte but the printable ASCII characters without `%`.
-enum PercentEncoding {
+package enum PercentEncoding {
     private static let digits = Array("0123456789ABCDEF".utf8)
 
     /// Cut at a character's end before `byteCountMax` bytes of UTF-8 are exceeded.
@@ -22,7 +22,10 @@ enum PercentEncoding {
     }
 
     /// Never fails: what is no escape stands for itself, what is no UTF-8 becomes U+FFFD.
-    static func decode(_ bytes: UnsafeRawBufferPointer) -> String {
+    static func decode(_ bytes: UnsafeRawBufferPointer) -> String { String(decoding: unescape(bytes), as: UTF8.self) }
+
+    /// What is no escape stands for itself.
+    package static func unescape(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
         var decoded: [UInt8] = []
         decoded.reserveCapacity(bytes.count)
         var index = 0
@@ -37,10 +40,11 @@ enum PercentEncoding {
                 index += 1
             }
         }
-        return String(decoding: decoded, as: UTF8.self)
+        return decoded
     }
 
-    private static func digit(_ byte: UInt8) -> UInt8? {
+    /// The value of a hexadecimal digit.
+    package static func digit(_ byte: UInt8) -> UInt8? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
         case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10

@@ -1,6 +1,6 @@
 import RaftoralCNGHTTP2
 
-/// The answer to a request that is not gRPC: an HTTP status and a line of text.
+/// The answer to a request that is not gRPC and that nothing else serves: an HTTP status and a line of text.
 final class PlainAnswer: HTTP2Stream {
     enum Kind { case notFound, methodNotAllowed, unsupportedMediaType }
 
@@ -15,17 +15,19 @@ final class PlainAnswer: HTTP2Stream {
     func submit(_ kind: Kind) {
         guard let connection else { return }
         let fields: StaticHeaderFields
+        let text: String
         switch kind {
         case .notFound:
             fields = Self.notFound
-            outbox.append(text: "Not found. This server speaks gRPC over HTTP/2.\n")
+            text = "Not found. This server speaks gRPC over HTTP/2.\n"
         case .methodNotAllowed:
             fields = Self.methodNotAllowed
-            outbox.append(text: "gRPC calls use the method POST.\n")
+            text = "gRPC calls use the method POST.\n"
         case .unsupportedMediaType:
             fields = Self.unsupportedMediaType
-            outbox.append(text: "gRPC calls have the content type application/grpc.\n")
+            text = "gRPC calls have the content type application/grpc.\n"
         }
+        outbox.append(raw: Array(text.utf8))
         var provider = dataProvider()
         nghttp2_submit_response(connection.session, streamID, fields.start, fields.count, &provider)
         end(with: .endStream)

@@ -8,8 +8,11 @@ struct RequestHeaders {
 
     private(set) var method = Method.missing
     private(set) var route: Route?
-    /// Kept for the error message only.
-    private(set) var unknownPath: [UInt8] = []
+    private var unknownPath: [UInt8] = []
+    private var otherMethod: [UInt8] = []
+    /// Kept in place, because every call has one and only HTTP needs it. It has room for any name of DNS with a port.
+    private var authority = InlineArray<264, UInt8>(repeating: 0)
+    private var authorityByteCount = 0
     private(set) var isGRPC = false
     private(set) var timeout = Timeout.none
     private(set) var encoding = MessageEncoding.identity
@@ -19,7 +22,7 @@ struct RequestHeaders {
     /// As SETTINGS_MAX_HEADER_LIST_SIZE counts, RFC 9113 §6.5.2.
     private(set) var byteCount = 0
 
-    /// The part of an unknown path that a node keeps for its answer.
+    /// The part of an unknown path that a node shows in its answer.
     private static let unknownPathByteCountMax = 200
 
     mutating func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, byteCountMax: Int) {
@@ -28,13 +31,17 @@ struct RequestHeaders {
         switch name.count {
         case 7 where name == ":method":
             method = value == "POST" ? .post : value == "GET" ? .get : .other
-        case 7 where name == ":scheme", 10 where name == ":authority":
-            break
-        case 2 where name == "te", 10 where name == "user-agent", 4 where name == "host",
+            if method == .other { otherMethod = Array(value) }
+        case 10 where name == ":authority", 4 where name == "host":
+            guard authorityByteCount == 0, value.count <= authority.count else { return }
+            withUnsafeMutableBytes(of: &authority) { $0.copyMemory(from: value) }
+            authorityByteCount = value.count
+        case 7 where name == ":scheme", 2 where name == "te", 10 where name == "user-agent",
             14 where name == "content-length", 17 where name == "grpc-message-type":
             break
         case 12 where name == "content-type":
             isGRPC = Self.isGRPC(contentType: value)
+            if !isGRPC { metadata.append(name: name, value: value) }
         case 12 where name == "grpc-timeout":
             timeout = GRPCTimeout.parse(value).map { .after($0) } ?? .malformed
         case 13 where name == "grpc-encoding":
@@ -50,7 +57,20 @@ struct RequestHeaders {
         byteCount += path.count + 37
         let isKnown = route != nil
         self.route = route
-        if !isKnown { unknownPath = Array(path.prefix(Self.unknownPathByteCountMax)) }
+        if !isKnown { unknownPath = Array(path) }
+    }
+
+    var shownPath: String { String(decoding: unknownPath.prefix(Self.unknownPathByteCountMax), as: UTF8.self) }
+
+    /// Of a request for a path that is no method of gRPC.
+    var httpHead: HTTPRequestHead {
+        var head = HTTPRequestHead()
+        head.method = method == .post ? "POST" : method == .get ? "GET" : String(decoding: otherMethod, as: UTF8.self)
+        head.target = unknownPath
+        head.authority = withUnsafeBytes(of: authority) { String(decoding: $0[..<authorityByteCount], as: UTF8.self) }
+        metadata.forEach { head.fields.append(($0, String(decoding: $1, as: UTF8.self))) }
+        if case .after(let span) = timeout { head.fields.append(("grpc-timeout", GRPCTimeout.format(span))) }
+        return head
     }
 
     /// `application/grpc`, also followed by `+` or `;` and more.

@@ -142,15 +142,8 @@ public class ServerCall: HTTP2Stream {
         return true
     }
 
-    /// A connection may hold as much as all of them leave free: the more of them hold something, the less each may, and
-    /// there is always room left for callers who take what they ask for.
     private final func hasCapacityForOutput(_ byteCount: Int) -> Bool {
-        let ofConnection = (withConnection(\.heldOutputByteCount) ?? 0) + byteCount
-        guard ofConnection <= context.limits.outboundByteCountPerConnectionMax else { return false }
-        let free = context.limits.outboundByteCountMax - context.outboundByteCount - context.unsentByteCount
-        if ofConnection <= free { return true }
-        context.onOutputExceeded()
-        return false
+        context.hasRoomForOutput(ofConnection: (withConnection(\.heldOutputByteCount) ?? 0) + byteCount)
     }
 
     override final var isAnswered: Bool { answer == .ended }

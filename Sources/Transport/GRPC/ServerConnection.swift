@@ -62,6 +62,9 @@ final class ServerConnection: HTTP2Connection {
             context.counters.excessCallCount += 1
             return fail(streamID, isEnd, tooManyCalls)
         }
+        if !headers.pointee.isGRPC, headers.pointee.route == nil, let handler = server.serveHTTP {
+            return beginExchange(streamID, isEnd, handler)
+        }
         switch headers.pointee.method {
         case .post: break
         case .get where !headers.pointee.isGRPC: return refuse(streamID, isEnd, .notFound)
@@ -72,11 +75,12 @@ final class ServerConnection: HTTP2Connection {
             return refuse(streamID, isEnd, GRPCStatus(.invalidArgument, "malformed grpc-timeout"))
         }
         guard let route = headers.pointee.route else {
-            let path = String(decoding: headers.pointee.unknownPath, as: UTF8.self)
-            return refuse(streamID, isEnd, GRPCStatus(.unimplemented, "unknown method \(path)"))
+            return refuse(streamID, isEnd, GRPCStatus(.unimplemented, "unknown method \(headers.pointee.shownPath)"))
         }
         if let authorize = server.authorize, let refusal = authorize(caller(of: route)) {
-            return refuse(streamID, isEnd, refusal)
+            route.metrics.startedCount += 1
+            route.metrics.ended(refusal.code, after: 0, isTimed: false)
+            return fail(streamID, isEnd, refusal)
         }
         if route.policy.dismissal != .stays {
             isOfClient = true
@@ -115,6 +119,15 @@ final class ServerConnection: HTTP2Connection {
         if let deadline = call.deadline { context.timers.set(call, at: deadline) }
         handler(call)
         if isEnd { call.endReceiving() }
+    }
+
+    private func beginExchange(_ streamID: Int32, _ isEnd: Bool, _ handler: (HTTPExchange) -> Void) {
+        let stream = HTTP2Exchange(context: context)
+        add(stream, id: streamID)
+        charge(WireLimits.callOverheadByteCount + headers.pointee.byteCount, to: stream)
+        server.openCallCount += 1
+        stream.isPeerDone = isEnd
+        stream.begin(headers.pointee.httpHead, handler)
     }
 
     private func refuse(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
@@ -162,6 +175,7 @@ final class ServerConnection: HTTP2Connection {
 
     /// Makes a client connect again. The GOAWAY goes first, so that it repeats its failed calls on the new connection.
     func dismiss(_ status: GRPCStatus) {
+        for case let stream as HTTP2Exchange in streams { stream.exchange?.dismiss(status) }
         guard isOfClient else { return }
         sendAway()
         for case let call as ServerCall in streams where call.route.policy.dismissal == .fails { call.cancel(status) }

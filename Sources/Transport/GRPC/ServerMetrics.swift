@@ -25,6 +25,8 @@ struct WireCounters {
     var unreadOutputCount: UInt64 = 0
     /// Requests that no handler saw: unknown path, no gRPC, malformed.
     var refusedRequestCount: UInt64 = 0
+    /// Requests over HTTP with a `Host` or an `Origin` that is not the node's.
+    var foreignRequestCount: UInt64 = 0
     /// Calls refused because the open ones hold too much memory.
     var excessCallCount: UInt64 = 0
     /// Connections of clients that got a GOAWAY because the server could not serve them.
@@ -135,9 +137,12 @@ extension GRPCServer {
             "raftoral_wire_requests_refused_total", "Requests that no method saw: unknown path, not gRPC, malformed.",
             counters.refusedRequestCount)
         exposition.counter(
-            "raftoral_wire_received_bytes_total", "Bytes of HTTP/2 received from callers.", counters.receivedByteCount)
+            "raftoral_wire_foreign_requests_total", "Requests over HTTP refused for their Host or Origin.",
+            counters.foreignRequestCount)
         exposition.counter(
-            "raftoral_wire_sent_bytes_total", "Bytes of HTTP/2 sent to callers.", counters.sentByteCount)
+            "raftoral_wire_received_bytes_total", "Bytes of HTTP received from callers.", counters.receivedByteCount)
+        exposition.counter(
+            "raftoral_wire_sent_bytes_total", "Bytes of HTTP sent to callers.", counters.sentByteCount)
     }
 
     /// The services of which a method is registered, sorted.
@@ -149,7 +154,7 @@ extension GRPCServer {
 
 extension GRPCCode {
     /// As gRPC's own documents write it.
-    var name: String {
+    package var name: String {
         switch self {
         case .ok: "OK"
         case .cancelled: "CANCELLED"

@@ -65,6 +65,20 @@ public final class AccessControl: @unchecked Sendable {
         return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, in: scope, $0) }
     }
 
+    /// What the access file calls the caller, or else its certificate; nil when it has shown nothing that is known.
+    package func name(of caller: Caller) -> String? {
+        let bearer = Self.bearerDigest(caller)
+        var certified: String?
+        for rule in lock.withLock({ rules.policy?.rules }) ?? [] {
+            switch rule.subject {
+            case .anyone: break
+            case .token(let owner, let digest): if let bearer, Digest.isEqual(bearer, digest) { return owner }
+            case .certificate(let owner): if caller.identity.names.contains(owner) { certified = owner }
+            }
+        }
+        return certified ?? caller.identity.names.first
+    }
+
     private static func isPeer(_ caller: Caller, _ rules: Rules) -> Bool {
         if !rules.needsProofOfPeers || caller.identity.isPeer { return true }
         guard let token = caller.metadata[tokenHeader] else { return false }

@@ -165,6 +165,7 @@ public final class Cluster {
         backups.register(on: router)
         health.register(on: router)
         ReflectionService.register(on: router, of: server)
+        router.onRefusal = { [node] in node.logRefusal(of: $0, needing: $1, $2) }
         router.open(access: node.configuration.access)
     }
 

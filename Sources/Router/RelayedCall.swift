@@ -29,6 +29,7 @@ final class RelayedCall: ServiceCall {
     var isCancelled: Bool { call.isCancelled }
     var deadline: Nanoseconds? { call.deadline }
     var trace: TraceContext? { call.trace }
+    var origin: Caller? { isForwarded ? nil : call.origin }
     var obstacleToWaiting: GRPCStatus? { call.obstacleToWaiting }
     var supportedFeatures: String { call.supportedFeatures }
 

@@ -50,9 +50,9 @@ package final class Route<Request: MethodRequest> {
     }
 }
 
-/// The one way into a node, for calls over gRPC, calls that another node has forwarded, and calls within the process.
+/// The one way into a node, for calls over gRPC and HTTP, calls that another node has forwarded, and calls within the process.
 ///
-/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over gRPC), protocol level,
+/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over the wire), protocol level,
 /// namespace, forwarding to the leader, handler. Confined to the loop.
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
@@ -65,9 +65,11 @@ package final class Router {
     package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
     /// Why the methods that need runs cannot be served now.
     package var obstacleToRuns: () -> String? = { nil }
+    /// Hears of each caller that lacks the role for its call. Set it before `open`.
+    package var onRefusal: (Caller, _ needed: Method.Role, GRPCStatus) -> Void = { _, _, _ in }
 
+    package let server: GRPCServer
     private var access: AccessControl?
-    private let server: GRPCServer
     private let group: any RoutedGroup
     private let environment: Environment
     private let limits: Limits
@@ -75,6 +77,8 @@ package final class Router {
     private var methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
     /// `Route<Request>` by the type of the request.
     private var routes: [ObjectIdentifier: AnyObject] = [:]
+    /// Of the unary methods, by path.
+    private var encodedRoutes: [String: (Router, any ServiceCall, UnsafeRawBufferPointer) -> Void] = [:]
     /// Of the methods that the leader answers, by path.
     private var forwardedRoutes: [String: (Router, any ServiceCall, [UInt8]) -> Void] = [:]
     /// The paths of the table that have no handler yet.
@@ -105,18 +109,8 @@ package final class Router {
         let route = Route(claim(Request.methodPath), handler)
         routes[ObjectIdentifier(Request.self)] = route
         let check = requestCheck(route.method.path)
-        server.unary(route.method.path) { [self] call, bytes in
-            if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
-            do throws(DecodingFailure) {
-                let request = try Request(decoding: bytes)
-                if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
-                    return call.fail(refusal)
-                }
-                dispatch(call, request, route)
-            } catch {
-                route.refuse(call, RequestRefusal(reason: error.description), bytes)
-            }
-        }
+        server.unary(route.method.path) { [self] call, bytes in receive(call, bytes, route, check) }
+        encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
         guard route.method.node == .leader else { return route }
         forwardedRoutes[route.method.path] = { router, call, bytes in
             do { router.dispatch(call, try Request(decoding: bytes), route) } catch {
@@ -124,6 +118,22 @@ package final class Router {
             }
         }
         return route
+    }
+
+    @inline(__always)
+    private func receive<Request>(
+        _ call: any ServiceCall, _ bytes: UnsafeRawBufferPointer, _ route: Route<Request>, _ check: RequestCheck?
+    ) {
+        if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
+        do throws(DecodingFailure) {
+            let request = try Request(decoding: bytes)
+            if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
+                return call.fail(refusal)
+            }
+            dispatch(call, request, route)
+        } catch {
+            route.refuse(call, RequestRefusal(reason: error.description), bytes)
+        }
     }
 
     package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {
@@ -134,6 +144,7 @@ package final class Router {
     package func refuse(_ path: String, with status: GRPCStatus) {
         invariant(methods[path] == nil, "a method of the table has a handler")
         methods[path] = Method(path, role: .readerOrWorker, namespace: .any, whenUnready: .fails)
+        encodedRoutes[path] = { _, call, _ in call.fail(status) }
         // As a stream, the call ends before its request is read, and has no histogram among the metrics.
         server.streaming(path) { $0.finish(status) }
     }
@@ -150,11 +161,13 @@ package final class Router {
         self.access = access
         if let access {
             // The request has not been read yet, so a role for any namespace will do for now.
-            server.authorize = { [methods] caller in
+            server.authorize = { [methods, onRefusal] caller in
                 let method = methods[caller.path]
-                return access.refusal(
-                    of: caller, needing: method?.role ?? .admin,
-                    in: method?.namespace ?? .cluster == .cluster ? .cluster : .any)
+                let role = method?.role ?? .admin
+                let refusal = access.refusal(
+                    of: caller, needing: role, in: method?.namespace ?? .cluster == .cluster ? .cluster : .any)
+                if let refusal { onRefusal(caller, role, refusal) }
+                return refusal
             }
         }
         server.setPolicies { path in
@@ -173,23 +186,33 @@ package final class Router {
     }
 
     /// Checks the caller's role for the namespace that its request names.
-    private func refusal(of call: UnaryCall, _ method: Method, in namespace: String) -> GRPCStatus? {
-        guard let access, method.namespace == .existing || method.namespace == .named, access.hasNamespaceRoles else {
-            return nil
-        }
+    private func refusal(of call: any ServiceCall, _ method: Method, in namespace: String) -> GRPCStatus? {
+        guard let access, method.namespace == .existing || method.namespace == .named, access.hasNamespaceRoles,
+            let caller = call.origin
+        else { return nil }
         let scope: AccessControl.Scope =
             !namespace.isEmpty
             ? .namespace(namespace) : method.namespace == .existing ? .namespace(defaultNamespace) : .cluster
-        return access.refusal(of: call.caller, needing: method.role, in: scope)
+        let refusal = access.refusal(of: caller, needing: method.role, in: scope)
+        if let refusal { onRefusal(caller, method.role, refusal) }
+        return refusal
     }
 
     /// Whether the caller of a request that was refused may act in the namespace all the same.
     package func allows(_ call: any ServiceCall, in namespace: String) -> Bool {
-        guard let call = call as? UnaryCall, let method = methods[call.path] else { return true }
+        guard let path = call.origin?.path, let method = methods[path] else { return true }
         return refusal(of: call, method, in: namespace) == nil
     }
 
     // MARK: - Calls
+
+    /// The row of a method that `receive` serves.
+    package func unaryMethod(_ path: String) -> Method? { encodedRoutes[path] == nil ? nil : methods[path] }
+
+    /// A call over HTTP that the server has admitted. From here on it is treated as one over gRPC.
+    package func receive(_ call: any ServiceCall, of method: Method, request: [UInt8]) {
+        request.withUnsafeBytes { encodedRoutes[method.path]?(self, call, $0) }
+    }
 
     /// A call within the process. It needs no role. Cancelling the task cancels it.
     package func call<Request: MethodRequest>(

@@ -21,6 +21,8 @@ package protocol ServiceCall: AnyObject {
     var supportedFeatures: String { get }
     /// What clients of Temporal's API call themselves, in the header `client-name`.
     var clientName: String { get }
+    /// Who has made it, over gRPC or HTTP. Nil for a call within the process, and for one that another node has passed on.
+    var origin: Caller? { get }
     /// Why its connection has no room for another long wait; nil when it has.
     var obstacleToWaiting: GRPCStatus? { get }
     func respond(_ bytes: [UInt8])
@@ -34,6 +36,7 @@ extension ServiceCall {
     package var isForwarded: Bool { false }
     package var callID: String { "" }
     package var copy: UInt32 { 0 }
+    package var origin: Caller? { nil }
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }
@@ -42,6 +45,7 @@ extension ServiceCall {
 }
 
 extension UnaryCall: ServiceCall {
+    package var origin: Caller? { caller }
     package var trace: TraceContext? { TraceContext(metadata) }
     package var supportedFeatures: String { metadata["supported-features"] ?? "" }
     package var clientName: String { metadata["client-name"] ?? "" }

@@ -18,6 +18,8 @@ let imports: KeyValuePairs = [
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
+    "ProtoJSON": "Transport Protobuf Glibc",
+    "Web": "Transport ProtoJSON Router Cluster CMessages CPublicAPI Page Logging Glibc",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
@@ -28,7 +30,7 @@ let imports: KeyValuePairs = [
     "Node":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
     "Raftoral":
-        "Raft Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Cluster Model Runtime Engine Node Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Cluster Model Runtime Engine Node Web Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
@@ -164,6 +166,8 @@ let package = Package(
         shims("CSystemShims/CMicroHTTPDShims", "CMicroHTTPD"),
         shims("Sources/Generated/CMessages", "CProtobuf"),
         shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
+        shims("Sources/Generated/CPublicAPI"),
+        .target(name: "RaftoralPage", path: "Sources/Page", exclude: ["files"]),
 
         // The programs of docs/swift/embedding.md: `swift run greeter`, `swift run caller HOST:PORT`.
         program("greeter", "Examples/Greeter", "Raftoral"),
@@ -229,7 +233,7 @@ if Context.environment["RAFTORAL_REFERENCE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting")
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
 }

@@ -36,14 +36,18 @@ def short_name(descriptor: Descriptor) -> str:
     return str(descriptor.full_name).removeprefix("temporal.api.").replace(".v1.", ".")
 
 
-def public_calls() -> Iterator[tuple[str, Descriptor]]:
-    """The path and the request of each call."""
+def service_files() -> Iterator[descriptor_pb2.FileDescriptorProto]:
     for package in ("workflowservice", "operatorservice"):
         messages = importlib.import_module(f"temporalio.api.{package}.v1.request_response_pb2")
         # The module of the service imports annotations that the package does not bring, so its descriptor is read as text.
         source = ast.parse(Path(str(messages.__file__)).with_name("service_pb2.py").read_text())
         constants = (node.value for node in ast.walk(source) if isinstance(node, ast.Constant))
-        file = descriptor_pb2.FileDescriptorProto.FromString(max((one for one in constants if isinstance(one, bytes)), key=len))
+        yield descriptor_pb2.FileDescriptorProto.FromString(max((one for one in constants if isinstance(one, bytes)), key=len))
+
+
+def public_calls() -> Iterator[tuple[str, Descriptor]]:
+    """The path and the request of each call."""
+    for file in service_files():
         for service in file.service:
             for method in service.method:
                 yield f"/{file.package}.{service.name}/{method.name}", message_type(method.input_type[1:])

@@ -27,6 +27,13 @@ public struct NodeConfiguration: Sendable {
     public var limits: Limits
     /// Who may call what. Nil: everybody everything.
     public var access: AccessControl?
+    /// Whether the node's port also serves the HTTP API and the page.
+    public var servesHTTP = true
+    /// False: the HTTP API without the page.
+    public var servesPage = true
+    /// Further names under which browsers and HTTP clients reach the node, such as that of a proxy: `HOST` or `HOST:PORT`.
+    /// IP addresses, `localhost`, `hostName` and the hosts of the node's addresses need no entry.
+    public var httpHosts: [String] = []
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.

@@ -62,7 +62,9 @@ struct DevOptions: ParsableArguments {
 
     @OptionGroup var resources: ResourceOptions
 
-    @Flag(help: "Serve no Web UI. There is none yet.")
+    @OptionGroup var http: HTTPOptions
+
+    @Flag(help: "Serve no page. The HTTP API stays.")
     var headless = false
 
     @Option(help: "trace, debug, info, notice, warn, error, critical or never.")
@@ -90,8 +92,9 @@ struct DevOptions: ParsableArguments {
         // The node has no peers, so nobody needs a name by which other machines know this one.
         var configuration = NodeConfiguration(
             address: address, dataDirectory: folder ?? "/data", bootstrap: true, hostName: "127.0.0.1")
-        let development = try developmentSettings()
-        configuration.development = development
+        configuration.development = try developmentSettings()
+        configuration.servesPage = !headless
+        http.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         // No other node can take over, so waiting polls are not worth waiting for.
         configuration.limits.node.shutdownGraceMilliseconds = 250
@@ -100,7 +103,7 @@ struct DevOptions: ParsableArguments {
             configuration: configuration, isInMemory: folder == nil,
             adminAddress: adminAddress ?? metricsPort.map { HostPort(host: address.host, port: $0) },
             logLevel: try level(), logFormat: format,
-            banner: { Self.banner($0.address, folder: folder, namespaces: development.namespaces, notes: notes) })
+            banner: { [configuration] in Self.banner($0.address, configuration, folder: folder, notes: notes) })
     }
 
     private func listenAddress() throws -> HostPort {
@@ -140,13 +143,14 @@ struct DevOptions: ParsableArguments {
         return settings
     }
 
-    private static func banner(_ address: HostPort, folder: String?, namespaces: [String], notes: [String]) -> [String]
+    private static func banner(_ address: HostPort, _ node: NodeConfiguration, folder: String?, notes: [String])
+        -> [String]
     {
-        let names = ([defaultNamespace] + namespaces).joined(separator: ", ")
+        let names = ([defaultNamespace] + (node.development?.namespaces ?? [])).joined(separator: ", ")
         let data = folder ?? "in memory, lost at the end; --data-dir FOLDER keeps it"
         var lines = [
             "🎉 Raftoral is running for development", "   Data:      \(data)", "   Namespace: \(names)",
-            "   Web UI:    none",
+            "   Web UI:    \(node.pageURL(at: address, usesTLS: false) ?? "none")",
         ]
         lines += notes.map { "   \($0)" }
         lines += [

@@ -4,11 +4,11 @@ import ArgumentParser
 enum IneffectiveFlags {
     private static let groups: [(reason: String, withValue: [String], withoutValue: [String])] = [
         (
-            "Raftoral has no Web UI",
+            "the page is served on the port of gRPC",
             ["--ui-port", "--ui-ip", "--ui-asset-path", "--ui-codec-endpoint", "--ui-public-path"],
             ["--ui-disable-news-fetch"]
         ),
-        ("Raftoral has no HTTP API", ["--http-port"], []),
+        ("the HTTP API is served on the port of gRPC", ["--http-port"], []),
         ("it configures Temporal's server", ["--dynamic-config-value", "--sqlite-pragma"], ["--log-config"]),
         (
             "it configures Temporal's command line",

@@ -52,6 +52,8 @@ struct ServeCommand: ParsableCommand {
 
     @OptionGroup var resources: ResourceOptions
 
+    @OptionGroup var http: HTTPOptions
+
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
     @Option(help: "trace, debug, info, notice, warning, error or critical.")
@@ -87,6 +89,7 @@ struct ServeCommand: ParsableCommand {
             peers: peers.addresses, nodeID: nodeID.map { NodeID($0) }, advertisedAddress: advertiseAddress,
             discoveryTimeoutSeconds: discoveryTimeout, hostName: ProcessInfo.processInfo.hostName)
         configuration.repairsFromPeers = repairFromPeers
+        http.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         return configuration
     }

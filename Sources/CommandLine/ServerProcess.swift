@@ -99,6 +99,9 @@ final class ServerProcess {
     private func announce(_ node: RunningNode) async throws {
         guard let banner = settings.banner else {
             let usesTLS = settings.security.tlsCertificate != nil
+            if let url = settings.configuration.pageURL(at: node.address, usesTLS: usesTLS) {
+                Logger(label: "raftoral").info("the page and the HTTP API are served", metadata: ["url": "\(url)"])
+            }
             return Logger(label: "raftoral").info(
                 "Temporal SDKs can connect", metadata: ["TEMPORAL_ADDRESS": "\(node.address)", "tls": "\(usesTLS)"])
         }

@@ -47,11 +47,23 @@ public final class Node {
         _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
         report: @escaping (StartEvent) -> Void = { _ in }
     ) async throws(NodeError) -> Node {
+        try await start(
+            configuration, environment: environment, registry: registry, logger: logger, report: report, wire: { _ in })
+    }
+
+    /// - Parameter wire: adds to the cluster before it takes its first connection.
+    package static func start(
+        _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
+        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
+    ) async throws(NodeError) -> Node {
         var node: Node?
         let machines = machines(configuration) { logger.notice("\($0)") }
         _ = try await Cluster.start(
             configuration, environment: environment, machines: machines, logger: logger, report: report
-        ) { node = Node($0, registry: registry) }
+        ) {
+            node = Node($0, registry: registry)
+            wire($0)
+        }
         guard let node else { throw .stopped }
         return node
     }

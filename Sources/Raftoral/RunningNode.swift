@@ -7,6 +7,7 @@ import RaftoralNode
 import RaftoralReactor
 import RaftoralRuntime
 import RaftoralTransport
+import RaftoralWeb
 import Synchronization
 
 /// A node that runs inside this program. Sendable: its calls hop to its loop, without going over the network.
@@ -124,7 +125,7 @@ public final class RunningNode: WorkflowClient {
             do throws(NodeError) {
                 let node = try await Node.start(
                     configuration, environment: security.environment, registry: workflows, logger: logger,
-                    report: report)
+                    report: report, wire: { WebServer.start(in: $0, logger: logger) })
                 node.onStop = onStop
                 admin?.node = node
                 security.warnIfOpen(configuration.address)

@@ -1,0 +1,200 @@
+import RaftoralTransport
+
+/// Encodes the message that JSON describes (protobuf.dev, "ProtoJSON Format").
+struct JSONToMessage {
+    /// Levels of `Any` within `Any` in JSON. Each is read once more, to find its type.
+    static let anyDepthMax = 4
+
+    let schema: Schema
+    let readsShorthand: Bool
+    let byteCountMax: Int
+    var reader: JSONReader
+    var output = WireOutput()
+    var anyDepth = 0
+
+    /// Writes the fields of the next value.
+    mutating func message(_ type: MessageType) throws(JSONFailure) {
+        switch type.form {
+        case .timestamp: try time(ScalarTexts.timestamp, #"a time such as "2030-01-31T12:00:00Z""#)
+        case .duration: try time(ScalarTexts.duration, #"seconds such as "90s" or "0.5s""#)
+        case .fieldMask:
+            for path in try reader.text().split(separator: ",") { output.text(1, snakeCase(String(path))) }
+        case .wrapper: try value(type.fields[0])
+        case .any: try any()
+        case .payload where readsShorthand: try payload()
+        case .payloads where readsShorthand:
+            guard try reader.kind() == .object else { return try content(of: type.fields[0]) }
+            try members(type)
+        case .plain, .mapEntry, .payload, .payloads: try members(type)
+        }
+    }
+
+    private mutating func members(_ type: MessageType, isInAny: Bool = false) throws(JSONFailure) {
+        var seen: [FieldType] = []
+        var set: [FieldType] = []
+        try reader.beginObject()
+        while let name = try reader.nextName() {
+            if isInAny, name == "@type" {
+                try reader.skipValue()
+                continue
+            }
+            guard let field = type.field(named: name) else {
+                throw JSONFailure("unknown field \"\(shortened(name))\" in \(type.name)")
+            }
+            guard !seen.contains(where: { $0 === field }) else { throw JSONFailure("\"\(name)\" is given twice") }
+            seen.append(field)
+            if reader.takeNull() { continue }
+            if let oneof = field.oneof, let other = set.first(where: { $0.oneof == oneof }) {
+                throw JSONFailure("give \"\(other.jsonName)\" or \"\(name)\", not both")
+            }
+            set.append(field)
+            do { try content(of: field) } catch { throw error.within(name) }
+        }
+    }
+
+    private mutating func content(of field: FieldType) throws(JSONFailure) {
+        if let (key, value) = field.mapFields { return try map(field, key, value) }
+        guard field.isRepeated else { return try value(field) }
+        try reader.beginArray()
+        while try reader.nextElement() { try value(field) }
+    }
+
+    private mutating func map(_ field: FieldType, _ keyField: FieldType, _ valueField: FieldType) throws(JSONFailure) {
+        var seen: Set<[UInt8]> = []
+        try reader.beginObject()
+        while let name = try reader.nextName() {
+            let key = try encode(text: Array(name.utf8), as: keyField)
+            guard seen.insert(key).inserted else { throw JSONFailure("\"\(shortened(name))\" is given twice") }
+            let start = output.bytes.count
+            output.append(key[...])
+            do { try value(valueField) } catch { throw error.within(name) }
+            output.wrap(from: start, as: field.number)
+        }
+    }
+
+    /// The field with the value that a URL or the key of a map gives as text.
+    func encode(text: [UInt8], as field: FieldType) throws(JSONFailure) -> [UInt8] {
+        guard let string = String(validating: text, as: UTF8.self) else { throw JSONFailure("it is not UTF-8") }
+        var json = JSONWriter()
+        switch field.kind {
+        case .bool where ["true", "t", "1"].contains(string.lowercased()): json.literal("true")
+        case .bool where ["false", "f", "0"].contains(string.lowercased()): json.literal("false")
+        case .bool: throw JSONFailure("expected true or false, not \"\(shortened(string))\"")
+        // A plus that was not escaped has become a space.
+        case .bytes: json.string(text.map { $0 == 0x20 ? UInt8(ascii: "+") : $0 }[...])
+        default: json.string(string)
+        }
+        var encoder = Self(
+            schema: schema, readsShorthand: false, byteCountMax: byteCountMax, reader: JSONReader(json.bytes[...]))
+        try encoder.value(field)
+        return encoder.output.bytes
+    }
+
+    /// One value, with the field's key.
+    private mutating func value(_ field: FieldType) throws(JSONFailure) {
+        if let type = field.message {
+            let start = output.bytes.count
+            try message(type)
+            output.wrap(from: start, as: field.number)
+        } else if field.kind == .string {
+            output.bytes(field.number, try reader.string()[...])
+        } else if field.kind == .bytes {
+            guard let bytes = Base64.decode(eitherAlphabet: try reader.string()) else {
+                throw JSONFailure("expected base64")
+            }
+            output.bytes(field.number, bytes[...])
+        } else {
+            output.number(field.number, try number(field), fixedWidth: field.kind.fixedWidth)
+        }
+        guard output.bytes.count <= byteCountMax else {
+            throw JSONFailure("the request has more than \(byteCountMax) bytes as protobuf: send less")
+        }
+    }
+
+    // MARK: Numbers
+
+    /// As the wire has it.
+    private mutating func number(_ field: FieldType) throws(JSONFailure) -> UInt64 {
+        if field.kind == .bool { return try reader.boolean() ? 1 : 0 }
+        let kind = try reader.kind()
+        guard kind == .string || kind == .number else {
+            throw JSONFailure(field.enumeration.map { "expected a name of \($0.name)" } ?? "expected a number")
+        }
+        let bytes = kind == .string ? try reader.string()[...] : try reader.number()
+        let text = String(decoding: bytes, as: UTF8.self)
+        var check = JSONReader(bytes)
+        let isNumber = (try? check.number())?.count == bytes.count
+        switch field.kind {
+        case .double, .float:
+            let special: [String: Double] = ["NaN": .nan, "Infinity": .infinity, "-Infinity": -.infinity]
+            let isDouble = field.kind == .double
+            guard let value = isNumber ? Double(text) : special[text],
+                !isNumber || (isDouble ? value.isFinite : Float(value).isFinite)
+            else { throw JSONFailure("\"\(shortened(text))\" is no \(field.kind)") }
+            return isDouble ? value.bitPattern : UInt64(Float(value).bitPattern)
+        case .enumeration where !isNumber:
+            guard text.utf8.count < 256, let number = field.enumeration?.number(of: text) else {
+                throw JSONFailure("\"\(shortened(text))\" is no value of \(field.enumeration?.name ?? "the enum")")
+            }
+            return UInt64(truncatingIfNeeded: number)
+        default:
+            guard isNumber, let value = ScalarTexts.integer(bytes), Self.range(of: field.kind).contains(value) else {
+                throw JSONFailure("\"\(shortened(text))\" is no \(field.kind)")
+            }
+            let isZigzag = field.kind == .sint32 || field.kind == .sint64
+            return UInt64(truncatingIfNeeded: isZigzag ? (value << 1) ^ (value >> 127) : value)
+        }
+    }
+
+    private static func range(of kind: FieldType.Kind) -> ClosedRange<Int128> {
+        switch kind {
+        case .uint32, .fixed32: 0...Int128(UInt32.max)
+        case .uint64, .fixed64: 0...Int128(UInt64.max)
+        case .int64, .sint64, .sfixed64: Int128(Int64.min)...Int128(Int64.max)
+        default: Int128(Int32.min)...Int128(Int32.max)
+        }
+    }
+
+    // MARK: Well-known types
+
+    private mutating func time(_ parse: ([UInt8]) -> ScalarTexts.Time?, _ wanted: String) throws(JSONFailure) {
+        guard try reader.kind() == .string, let time = parse(try reader.string()) else {
+            throw JSONFailure("expected \(wanted)")
+        }
+        if time.seconds != 0 { output.number(1, UInt64(truncatingIfNeeded: time.seconds)) }
+        if time.nanos != 0 { output.number(2, UInt64(truncatingIfNeeded: time.nanos)) }
+    }
+
+    private mutating func any() throws(JSONFailure) {
+        guard let url = reader.member("@type") else {
+            try reader.beginObject()
+            guard try reader.nextName() == nil else { throw JSONFailure("expected an object with \"@type\"") }
+            return
+        }
+        guard let type = schema.message(url: url) else { throw JSONFailure("unknown type \"\(shortened(url))\"") }
+        guard anyDepth < Self.anyDepthMax else { throw JSONFailure("Any is nested more than \(anyDepth) levels deep") }
+        anyDepth += 1
+        defer { anyDepth -= 1 }
+        output.text(1, url)
+        let start = output.bytes.count
+        if type.isWellKnown {
+            try reader.beginObject()
+            while let name = try reader.nextName() {
+                guard name == "@type" || name == "value" && output.bytes.count == start else {
+                    throw JSONFailure("expected only \"@type\" and \"value\"")
+                }
+                if name == "value" { try message(type) } else { try reader.skipValue() }
+            }
+        } else {
+            try members(type, isInAny: true)
+        }
+        output.wrap(from: start, as: 2)
+    }
+
+    private mutating func payload() throws(JSONFailure) { try ShorthandPayload(reading: &reader).write(to: &output) }
+}
+
+extension Schema {
+    /// By the `type_url` of an `Any`.
+    func message(url: String) -> MessageType? { url.split(separator: "/").last.flatMap { messages[String($0)] } }
+}

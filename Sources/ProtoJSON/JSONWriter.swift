@@ -1,0 +1,102 @@
+/// Writes JSON value by value. Beyond its limit it writes nothing more.
+struct JSONWriter {
+    private(set) var bytes: [UInt8] = []
+    private let isPretty: Bool
+    private let byteCountMax: Int
+    private var depth = 0
+    private var isAtFirst = true
+    private var isAfterName = false
+
+    init(isPretty: Bool = false, byteCountMax: Int = .max) {
+        self.isPretty = isPretty
+        self.byteCountMax = byteCountMax
+    }
+
+    var isFull: Bool { bytes.count >= byteCountMax }
+
+    mutating func beginObject() { begin(UInt8(ascii: "{")) }
+    mutating func endObject() { end(UInt8(ascii: "}")) }
+    mutating func beginArray() { begin(UInt8(ascii: "[")) }
+    mutating func endArray() { end(UInt8(ascii: "]")) }
+
+    private mutating func begin(_ bracket: UInt8) {
+        guard beginValue() else { return }
+        bytes.append(bracket)
+        depth += 1
+        isAtFirst = true
+    }
+
+    private mutating func end(_ bracket: UInt8) {
+        guard !isFull else { return }
+        depth -= 1
+        if !isAtFirst { breakLine() }
+        bytes.append(bracket)
+        isAtFirst = false
+    }
+
+    /// Writes what separates it from the last one. False: the writer is full.
+    private mutating func beginValue() -> Bool {
+        guard !isFull else { return false }
+        if !isAfterName {
+            if !isAtFirst { bytes.append(UInt8(ascii: ",")) }
+            if depth > 0 { breakLine() }
+        }
+        (isAtFirst, isAfterName) = (false, false)
+        return true
+    }
+
+    private mutating func breakLine() {
+        guard isPretty else { return }
+        bytes.append(0x0A)
+        bytes.append(contentsOf: repeatElement(0x20, count: 2 * depth))
+    }
+
+    mutating func name(escaped name: ArraySlice<UInt8>) {
+        string(escaped: name)
+        endName()
+    }
+
+    mutating func name(_ name: String) {
+        string(name)
+        endName()
+    }
+
+    /// Makes a name of the string that was written last.
+    mutating func endName() {
+        guard !isFull else { return }
+        bytes.append(UInt8(ascii: ":"))
+        if isPretty { bytes.append(0x20) }
+        isAfterName = true
+    }
+
+    mutating func literal(_ text: ArraySlice<UInt8>) { if beginValue() { bytes.append(contentsOf: text) } }
+    mutating func literal(_ text: String) { if beginValue() { bytes.append(contentsOf: text.utf8) } }
+
+    mutating func string(escaped text: ArraySlice<UInt8>) {
+        guard beginValue() else { return }
+        bytes.append(UInt8(ascii: "\""))
+        bytes.append(contentsOf: text)
+        bytes.append(UInt8(ascii: "\""))
+    }
+
+    /// What is no UTF-8 becomes U+FFFD.
+    mutating func string(_ text: ArraySlice<UInt8>) {
+        let isPlain = text.allSatisfy { $0 >= 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "\"") && $0 != 0x5C }
+        if isPlain { string(escaped: text) } else { string(String(decoding: text, as: UTF8.self)) }
+    }
+
+    mutating func string(_ text: String) {
+        guard beginValue() else { return }
+        bytes.append(UInt8(ascii: "\""))
+        for byte in text.utf8 {
+            switch byte {
+            case UInt8(ascii: "\""), UInt8(ascii: "\\"): bytes += [UInt8(ascii: "\\"), byte]
+            case 0x0A: bytes += #"\n"#.utf8
+            case 0x09: bytes += #"\t"#.utf8
+            case ..<0x20, 0x7F: bytes += (#"\u00"# + (byte < 0x10 ? "0" : "") + String(byte, radix: 16)).utf8
+            default: bytes.append(byte)
+            }
+        }
+        bytes.append(UInt8(ascii: "\""))
+    }
+}

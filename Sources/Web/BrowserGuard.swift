@@ -1,0 +1,56 @@
+import Glibc
+import RaftoralBase
+import RaftoralTransport
+
+/// Keeps other websites from using a node through the browser of somebody who can reach it.
+struct BrowserGuard {
+    private let names: Set<String>
+    /// What browsers show for a proxy, which may send the node another `Host`.
+    private let proxies: Set<String>
+
+    /// - Parameters:
+    ///   - names: of the node itself.
+    ///   - added: `HOST` or `HOST:PORT`.
+    init(names: [String], added: [String]) {
+        proxies = Set(added.map { $0.lowercased() })
+        self.names = Set(names.map { $0.lowercased() } + added.map(Self.host))
+    }
+
+    /// Nil: the request may continue.
+    /// - Parameter isForAPI: false for the files of the page, to which other sites may link.
+    func refusal(of head: HTTPRequestHead, isForAPI: Bool) -> String? {
+        // A website can point a name of its own at the node (DNS rebinding), but it cannot have an address or `localhost`.
+        let host = Self.host(of: head.authority)
+        guard names.contains(host) || host == "localhost" || host.hasSuffix(".localhost") || Self.isAddress(host) else {
+            return "'\(Self.shown(host))' is no name of this node: use its address, or start it with --http-host NAME"
+        }
+        if let origin = head["origin"]?.lowercased() {
+            // The scheme is not compared, because a proxy may end TLS.
+            let authority = ["http://", "https://"].first(where: origin.hasPrefix).map {
+                String(origin.dropFirst($0.count))
+            }
+            guard let authority, authority == head.authority.lowercased() || proxies.contains(authority) else {
+                return "pages of '\(Self.shown(origin))' may not call this node. For a proxy, start it with --http-host"
+            }
+        }
+        // Browsers send no `Origin` for images and scripts. `same-site` includes the other ports of a host.
+        if isForAPI, let site = head["sec-fetch-site"], site != "same-origin", site != "none" {
+            return "pages of other sites may not call this node: enter the URL in the address bar"
+        }
+        return nil
+    }
+
+    private static func shown(_ text: String) -> String { String(decoding: text.utf8.prefix(128), as: UTF8.self) }
+
+    /// Without the port, brackets and a final dot.
+    private static func host(of authority: String) -> String {
+        var host = (HostPort(authority) ?? HostPort(authority + ":0"))?.host ?? authority
+        if host.hasSuffix(".") { host.removeLast() }
+        return host.lowercased()
+    }
+
+    private static func isAddress(_ host: String) -> Bool {
+        var address = in6_addr()
+        return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1
+    }
+}

@@ -1,0 +1,117 @@
+import RaftoralBase
+import RaftoralProtoJSON
+import RaftoralRouter
+import RaftoralTransport
+
+/// A call over HTTP, as the router and the handlers see it. Its answer is JSON.
+final class HTTPCall: ServiceCall {
+    /// The deadline of a call over HTTP without the header `grpc-timeout`. Long polls end earlier.
+    static let timeoutMillisecondsDefault: UInt64 = 70_000
+    /// The latest deadline of a call over HTTP.
+    static let timeoutMillisecondsMax: UInt64 = 3_600_000
+
+    var onCancel: (() -> Void)?
+    private(set) var isCancelled = false
+    let deadline: Nanoseconds?
+    /// Hears once how the call has ended.
+    var onEnd: ((GRPCCode) -> Void)?
+
+    private let exchange: HTTPExchange
+    private let caller: Caller
+    private let answerType: MessageType?
+    private let transcoder: Transcoder
+    private var timer: (any ScheduledTimer)?
+    private var hasEnded = false
+
+    init(
+        _ exchange: HTTPExchange, of caller: Caller, answer: MessageType?, _ transcoder: Transcoder, _ clock: any Clock
+    ) {
+        self.exchange = exchange
+        self.caller = caller
+        self.transcoder = transcoder
+        answerType = answer
+        let timeout = min(
+            exchange.timeout ?? .milliseconds(Self.timeoutMillisecondsDefault),
+            .milliseconds(Self.timeoutMillisecondsMax))
+        deadline = clock.now + timeout
+        timer = clock.schedule(after: timeout) { [weak self] in
+            let reason = "no answer within \(timeout / 1_000_000) ms; the header grpc-timeout sets another time"
+            self?.giveUp(GRPCStatus(.deadlineExceeded, reason))
+        }
+        // The exchange keeps the call until its end.
+        exchange.onCancel = { self.giveUp(GRPCStatus(.cancelled)) }
+        exchange.onDismissal = { self.giveUp($0) }
+    }
+
+    var origin: Caller? { caller }
+    var trace: TraceContext? { TraceContext(caller.metadata) }
+    var supportedFeatures: String { caller.metadata["supported-features"] ?? "" }
+    var clientName: String { caller.metadata["client-name"] ?? "" }
+    var obstacleToWaiting: GRPCStatus? { exchange.obstacleToWaiting }
+
+    func respond(_ bytes: [UInt8]) {
+        guard !hasEnded else { return }
+        guard let answerType else { return fail(.internalError, "the answer of \(caller.path) has no descriptor") }
+        do throws(JSONFailure) {
+            let body = try transcoder.json(answerType, message: bytes)
+            end(.ok)
+            exchange.respond(HTTPResponse(status: 200, fields: HTTPResponse.jsonFields, body: body))
+        } catch {
+            fail(.internalError, "the call was carried out, but its answer cannot be written as JSON: \(error)")
+        }
+    }
+
+    func fail(_ status: GRPCStatus) { fail(status, details: nil) }
+
+    func fail(_ status: GRPCStatus, details: StatusDetails?) {
+        guard !hasEnded else { return }
+        end(status.code)
+        let details = details ?? (caller.path.hasPrefix("/temporal.") ? .usual(for: status) : nil)
+        exchange.fail(status, details: details, transcoder)
+    }
+
+    private func giveUp(_ status: GRPCStatus) {
+        guard !hasEnded else { return }
+        isCancelled = true
+        let notify = onCancel
+        fail(status)
+        notify?()
+    }
+
+    private func end(_ code: GRPCCode) {
+        hasEnded = true
+        timer?.cancel()
+        onEnd?(code)
+        (onCancel, onEnd, timer) = (nil, nil, nil)
+    }
+}
+
+extension HTTPExchange {
+    func fail(_ status: GRPCStatus, details: StatusDetails? = nil, _ transcoder: Transcoder) {
+        var response = HTTPResponse(
+            status: status.code.httpStatus, fields: HTTPResponse.jsonFields,
+            body: transcoder.json(status, details: details?.encoded))
+        if status.code == .unauthenticated { response.fields.append(("www-authenticate", "Bearer")) }
+        respond(response, as: status.code)
+    }
+}
+
+extension GRPCCode {
+    /// As google/rpc/code.proto maps it.
+    fileprivate var httpStatus: Int {
+        switch self {
+        case .ok: 200
+        case .invalidArgument, .failedPrecondition, .outOfRange: 400
+        case .unauthenticated: 401
+        case .permissionDenied: 403
+        case .notFound: 404
+        case .alreadyExists, .aborted: 409
+        case .resourceExhausted: 429
+        case .cancelled: 499
+        case .unknown, .internalError, .dataLoss: 500
+        case .unimplemented: 501
+        case .unavailable: 503
+        case .deadlineExceeded: 504
+        }
+    }
+}

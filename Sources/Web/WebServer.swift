@@ -1,0 +1,129 @@
+import Logging
+import RaftoralBase
+import RaftoralCluster
+import RaftoralProtoJSON
+import RaftoralRouter
+import RaftoralTransport
+
+/// Answers the requests on a node's port that are not gRPC: the files of the page, and calls in JSON. Confined to the loop.
+package final class WebServer {
+    /// Parameters in the query of one URL.
+    static let parameterCountMax = 64
+    /// What the log line of a change shows of its request.
+    private static let loggedFields = [
+        "namespace", "workflow_id", "workflow_execution.workflow_id", "execution.workflow_id", "activity_id",
+        "schedule_id", "job_id", "task_queue", "key",
+    ]
+
+    private let node: NodeContext
+    private let router: Router
+    private let logger: Logger
+    private let browsers: BrowserGuard
+
+    /// The node's server keeps it until it has drained.
+    package static func start(in cluster: Cluster, logger: Logger) {
+        guard cluster.node.configuration.servesHTTP else { return }
+        cluster.router.server.serveHTTP = WebServer(cluster.node, cluster.router, logger).serve
+    }
+
+    private init(_ node: NodeContext, _ router: Router, _ logger: Logger) {
+        self.node = node
+        self.router = router
+        self.logger = logger
+        let configuration = node.configuration
+        browsers = BrowserGuard(
+            names: [configuration.address.host, node.address.host, configuration.hostName],
+            added: configuration.httpHosts)
+    }
+
+    private func serve(_ exchange: HTTPExchange) {
+        let (head, target) = (exchange.head, RequestTarget(exchange.head.target))
+        let verb = head.method == "HEAD" ? "GET" : head.method
+        let file = PageFiles.name(of: target)
+        let fail = { [self] (code: GRPCCode, reason: String) in
+            exchange.fail(GRPCStatus(code, reason), transcoder(for: head, target))
+        }
+        if let reason = browsers.refusal(of: head, isForAPI: file == nil) {
+            node.log(
+                .warning, "refusing a request that another website may have sent",
+                ["address": "\(exchange.remoteAddress)", "reason": "\(reason)"])
+            router.server.countForeignRequest()
+            return fail(.permissionDenied, reason)
+        }
+        if let file {
+            guard node.configuration.servesPage else { return fail(.notFound, "this node serves no page (--headless)") }
+            guard verb == "GET" else { return fail(.unimplemented, "this path takes GET") }
+            guard let response = PageFiles.response(file, to: head) else {
+                return fail(.notFound, "the page has no such file")
+            }
+            return exchange.respond(response)
+        }
+        guard target.parameters.count <= Self.parameterCountMax else {
+            return fail(.invalidArgument, "the URL has more than \(Self.parameterCountMax) parameters: send fewer")
+        }
+        switch APIRoutes.shared.find(verb, target) {
+        case .found(let match):
+            guard let method = router.unaryMethod(match.method.path), method.role != .peer else {
+                return fail(.notFound, "\(match.method.path) is not served over HTTP")
+            }
+            admit(exchange, to: method, match, target)
+        case .otherVerbs(let verbs): fail(.unimplemented, "this path takes \(verbs.joined(separator: " or "))")
+        case .unknown: fail(.notFound, "Not Found: no call has this path. See docs/temporal/http.md")
+        }
+    }
+
+    /// Temporal takes its options from the query, or from the names of media types.
+    private func transcoder(for head: HTTPRequestHead, _ target: RequestTarget) -> Transcoder {
+        var transcoder = Transcoder(
+            schema: APIRoutes.shared.schema, requestByteCountMax: node.limits.wire.messageByteCountMax)
+        let options = { (name: String) in head[name]?.split(separator: "+") ?? [] }
+        transcoder.isPretty = target.has("pretty") || options("accept").contains("pretty")
+        transcoder.writesShorthand =
+            !target.has("noPayloadShorthand") && !options("accept").contains("no-payload-shorthand")
+        transcoder.readsShorthand = !options("content-type").contains("no-payload-shorthand")
+        return transcoder
+    }
+
+    private func admit(_ exchange: HTTPExchange, to method: Method, _ match: APIRoutes.Match, _ target: RequestTarget) {
+        let transcoder = transcoder(for: exchange.head, target)
+        let caller = exchange.caller(of: method.path)
+        if let refusal = router.server.admit(exchange, of: caller) { return exchange.fail(refusal, transcoder) }
+        exchange.readBody { [self] body in
+            let call = HTTPCall(exchange, of: caller, answer: match.method.answer, transcoder, node.clock)
+            // A call that the node does not serve has no descriptors, and the router says what is missing.
+            guard let type = match.method.request else { return router.receive(call, of: method, request: []) }
+            do throws(JSONFailure) {
+                let request = try transcoder.request(type, match, target, body: body)
+                if method.isChange { logChange(call, by: caller, request, type) }
+                router.receive(call, of: method, request: request)
+            } catch {
+                call.fail(.invalidArgument, error.description)
+            }
+        }
+    }
+
+    /// Not through the rate limit: each change is to be found, and only callers with a role for changes get here.
+    private func logChange(_ call: HTTPCall, by caller: Caller, _ request: [UInt8], _ type: MessageType) {
+        var details = node.describe(caller)
+        for path in Self.loggedFields {
+            guard let text = type.text(at: path, in: request), let name = path.split(separator: ".").last else {
+                continue
+            }
+            details[String(name)] = .string(text)
+        }
+        call.onEnd = { [logger, details] code in
+            logger.notice("change over HTTP", metadata: details.merging(["status": .string(code.name)]) { $1 })
+        }
+    }
+}
+
+extension Method {
+    fileprivate var isChange: Bool {
+        switch role {
+        case .operator_, .admin, .peerOrAdmin: true
+        // Such as the completion of an activity.
+        case .worker: path.contains("/Respond")
+        case .anyone, .reader, .readerOrWorker, .peer, .peerOrReader: false
+        }
+    }
+}

@@ -55,6 +55,10 @@ public struct Rules: Equatable, Sendable {
     var reportsTimeoutsExactly: Bool { isLevel7 }
     /// Events and the state have what clients read: defaults, reset points, the open activities of an ended run.
     var recordsDetails: Bool { isLevel7 }
+    /// The event that starts an activity has the time at which its last attempt began. Before: that of its end.
+    var datesActivityStarts: Bool { isLevel7 }
+    /// A run counts its changes, and the `task_id` of each event is the index of the entry that has added it.
+    var numbersChanges: Bool { isLevel7 }
     /// Links, conflict options, jitter and the parts of a priority take effect.
     var obeysAllFields: Bool { isLevel7 }
     /// A cron schedule may name a time zone. Before: only UTC.

@@ -32,6 +32,7 @@ def scene(function):
 def server(p):
     p.call("GetSystemInfo")
     p.call("GetClusterInfo")
+    p.call("ListClusters")
     found = p.call("DescribeNamespace")
     p.call("DescribeNamespace", namespace="", id=found.namespace_info.id)
     p.attempt("DescribeNamespace", namespace="")

@@ -30,14 +30,14 @@ EXCEPTIONS = {
     ],
     "is sent only now and then, and only by servers that announce poller_autoscaling": ["*.poller_scaling_decision"],
     "describes the storage or the replication of Temporal's server": [
-        "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "GetClusterInfoResponse.*failover_version*",
+        "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "*failover_version*",
+        "ClusterMetadata.http_address",
         "NamespaceConfig.custom_search_attribute_aliases/*", "TaskIdBlock.*", "TaskQueueStatus.*_level",
     ],
     "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [
         "ListSearchAttributesResponse.system_attributes/*", "GetSearchAttributesResponse.keys/*",
-        "SearchAttributes.indexed_fields/BuildIds", "SearchAttributes.indexed_fields/BinaryChecksums",
-        "SearchAttributes.indexed_fields/TemporalPauseInfo",
+        "SearchAttributes.indexed_fields/BinaryChecksums",
     ],
     "is an estimate, which depends on the moment": [
         "*.backlog_count_hint", "TaskQueueStats.approximate_backlog_count", "TaskQueueStats.tasks_*_rate",
@@ -47,8 +47,7 @@ EXCEPTIONS = {
         "WorkflowExecutionSignaledEventAttributes.request_id", "WorkflowExecutionExtendedInfo.last_reset_time",
     ],
     "is deprecated, and the reset points have the build id": [
-        "ResetPointInfo.binary_checksum", "WorkflowExecutionInfo.most_recent_worker_version_stamp",
-        "WorkflowTaskStartedEventAttributes.worker_version",
+        "ResetPointInfo.binary_checksum", "WorkflowTaskStartedEventAttributes.worker_version",
     ],
     "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],

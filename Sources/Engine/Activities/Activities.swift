@@ -57,6 +57,8 @@ extension Execution {
             change, userMetadata: metadata)
         activity.input = []
         activity.header = []
+        // As with Temporal's server, only the event says that the queue is a normal one.
+        if change.rules.recordsDetails { activity.taskQueue?.kind = .unspecified }
         activities.append(
             PendingActivity(
                 scheduledEventID: scheduledID, attributes: activity, attempt: 1, scheduledMilliseconds: change.now,
@@ -251,7 +253,10 @@ extension Execution {
             attempt: activity.attempt, lastFailure: activity.lastFailure)
         // One that no worker had began nowhere.
         let wasStarted = activity.startedIndex > 0 || end.isReport
-        record(wasStarted ? [.activityTaskStartedEventAttributes(start), end] : [end], &change)
+        let isDated = change.rules.datesActivityStarts && activity.startedIndex > 0
+        record(
+            wasStarted ? [.activityTaskStartedEventAttributes(start), end] : [end],
+            firstTime: isDated ? Temporal.Timestamp(milliseconds: activity.startedMilliseconds) : nil, &change)
     }
 
     // MARK: - Retries

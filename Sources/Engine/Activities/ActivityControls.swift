@@ -114,7 +114,9 @@ extension Execution {
             change.effects.append(
                 .activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
         }
-        return .options(activities[place].options)
+        var options = activities[place].options
+        options.taskQueue?.kind = .normal
+        return .options(options)
     }
 
     private func restoreOptions(_ place: Int) {
@@ -164,7 +166,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
             scheduleToStartTimeout = options.scheduleToStartTimeout
         case "start_to_close_timeout", "startToCloseTimeout": startToCloseTimeout = options.startToCloseTimeout
         case "heartbeat_timeout", "heartbeatTimeout": heartbeatTimeout = options.heartbeatTimeout
-        case "priority": priority = options.priority
+        case "priority": priority = options.priority ?? []
         case "retry_policy", "retryPolicy": policy = asked
         case "retry_policy.initial_interval", "retryPolicy.initialInterval":
             policy.initialInterval = asked.initialInterval

@@ -93,16 +93,18 @@ public final class Execution {
         _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change, userMetadata: [UInt8] = [],
         links: [[UInt8]] = []
     ) -> Int64 {
-        add(attributes, at: change.now, index: change.index, userMetadata: userMetadata, links: links)
+        add(attributes, at: change.now, index: taskID(change), userMetadata: userMetadata, links: links)
     }
 
     /// Adds events of the outside world, at once or once the workflow task that is out has ended, and has a worker look at them.
+    /// - Parameter firstTime: of the first event, if it has happened before this entry.
     func record(
-        _ events: [Temporal.HistoryEvent.Attributes], links: [[UInt8]] = [], needsWorker: Bool = true,
-        _ change: inout Change
+        _ events: [Temporal.HistoryEvent.Attributes], firstTime: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
+        needsWorker: Bool = true, _ change: inout Change
     ) {
+        var time = firstTime
         if isTaskOut, !change.injectedBugs.appendsDuringTasks {
-            for attributes in events { buffer(attributes, links: links, change) }
+            for attributes in events { buffer(attributes, time: time.take(), links: links, change) }
             if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
             {
                 takeBackWorkflowTask(&change)
@@ -113,17 +115,21 @@ public final class Execution {
         // The ids of a further attempt's events are taken by these.
         if isTransient { state.workflowTask = nil }
         var startedIDs: [Int64: Int64] = [:]
-        for attributes in events { appendLinked(attributes, &startedIDs, change, links: links) }
+        for attributes in events { appendLinked(attributes, &startedIDs, change, time: time.take(), links: links) }
         if isFunction, events.contains(where: \.isMessage) { cancelWaitTimers(change) }
         if isTransient { state.nextAttempt = 1 }
         if needsWorker || isTransient { scheduleWorkflowTask(&change) }
     }
 
     /// The event gets its place after the commands of the workflow task.
-    func buffer(_ attributes: Temporal.HistoryEvent.Attributes, links: [[UInt8]] = [], _ change: borrowing Change) {
+    func buffer(
+        _ attributes: Temporal.HistoryEvent.Attributes, time: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
+        _ change: borrowing Change
+    ) {
         state.bufferedEvents.append(
             Temporal.HistoryEvent(
-                eventTime: Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType, links: links,
+                eventTime: time ?? Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType,
+                links: links,
                 attributes: attributes))
         bufferedByteCount += attributes.payloadByteCount
     }
@@ -160,7 +166,7 @@ public final class Execution {
             attributes.setStartedEventID(state.children[place].startedEventID)
             state.children.remove(at: place)
         }
-        let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: change.index, links: links)
+        let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: taskID(change), links: links)
         if case .workflowExecutionOptionsUpdatedEventAttributes(let options) = attributes {
             state.didAttach(options.attachedRequestID, eventID: eventID)
         }
@@ -175,6 +181,9 @@ public final class Execution {
         }
     }
 
+    /// For the events that the entry adds. 0: they have none.
+    func taskID(_ change: borrowing Change) -> LogIndex { change.rules.numbersChanges || isFunction ? change.index : 0 }
+
     /// - Parameter index: of the log entry that brings the event.
     func add(
         _ attributes: Temporal.HistoryEvent.Attributes, at milliseconds: Int64, index: LogIndex,
@@ -185,7 +194,7 @@ public final class Execution {
             eventType: attributes.eventType, userMetadata: userMetadata, links: links, attributes: attributes)
         // SDKs that do not know the event pass over it.
         if case .workflowExecutionOptionsUpdated = event.eventType { event.workerMayIgnore = true }
-        if isFunction { event.taskID = Int64(index.rawValue) }
+        event.taskID = Int64(index.rawValue)
         history.append(event)
         if isFunction { follow(event) }
         return event.eventID

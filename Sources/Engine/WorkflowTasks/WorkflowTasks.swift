@@ -79,7 +79,8 @@ extension Execution {
     /// Puts the events of a task that ends into the history, as far as they are not there yet.
     func storeEvents(of task: PendingWorkflowTask, _ change: borrowing Change) -> (scheduled: Int64, started: Int64) {
         var scheduledID = task.scheduledEventID
-        for event in unstoredEvents(of: task) {
+        for var event in unstoredEvents(of: task) {
+            event.taskID = Int64(taskID(change).rawValue)
             history.append(event)
             if case .workflowTaskScheduledEventAttributes = event.attributes { scheduledID = event.eventID }
         }
@@ -253,15 +254,21 @@ extension Execution {
     private func addResetPoint(
         _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ completedID: Int64, _ change: borrowing Change
     ) {
-        guard let build = request.build?.buildID, !build.isEmpty, Validation.name(build, "BuildId") == nil,
-            !state.resetPoints.contains(where: { $0.buildID == build })
-        else { return }
+        state.buildPlace = 0
+        guard let build = request.build?.buildID, !build.isEmpty, Validation.name(build, "BuildId") == nil else {
+            return
+        }
+        if let place = state.resetPoints.firstIndex(where: { $0.buildID == build }) {
+            state.buildPlace = Int32(place + 1)
+            return
+        }
         if state.resetPoints.count == Self.resetPointCountMax { state.resetPoints.removeFirst() }
         state.resetPoints.append(
             Temporal.ResetPointInfo(
-                binaryChecksum: request.workerVersionStamp == nil ? build : "", runID: state.runID,
+                runID: state.runID,
                 firstWorkflowTaskCompletedID: completedID, createTime: Temporal.Timestamp(milliseconds: change.now),
                 resettable: true, buildID: build))
+        state.buildPlace = Int32(state.resetPoints.count)
     }
 
     /// Reset points that a run keeps. The oldest is dropped first.

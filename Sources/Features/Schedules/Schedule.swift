@@ -114,15 +114,3 @@ extension Temporal.StartWorkflowExecutionRequest {
         return SearchAttributeValue.unescaped(text)
     }
 }
-
-extension Temporal.Payload {
-    fileprivate init(text: String, type: String) {
-        let escaped = text.utf8.flatMap { byte -> [UInt8] in
-            if byte < 0x20 { return Array("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8) }
-            return "\"\\".utf8.contains(byte) ? [UInt8(ascii: "\\"), byte] : [byte]
-        }
-        let quote = [UInt8(ascii: "\"")]
-        self.init(
-            metadata: ["encoding": Array("json/plain".utf8), "type": Array(type.utf8)], data: quote + escaped + quote)
-    }
-}

@@ -131,11 +131,11 @@ static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_opti
     7,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityOptions, _priority_case),
     offsetof(Temporal__Api__Activity__V1__ActivityOptions, priority),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
 };

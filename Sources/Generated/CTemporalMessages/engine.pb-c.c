@@ -7154,7 +7154,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[45] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[47] =
 {
   {
     "run_id",
@@ -7696,6 +7696,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "transition_count",
+    53,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "build_place",
+    54,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, build_place),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -7703,6 +7727,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
+  46,   /* field[46] = build_place */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -7741,14 +7766,16 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
   11,   /* field[11] = timers */
+  45,   /* field[45] = transition_count */
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
-  { 0, 45 }
+  { 53, 45 },
+  { 0, 47 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -7758,10 +7785,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  45,
+  47,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  2,  raftoral__engine__execution_state__number_ranges,
+  3,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -391,6 +391,141 @@ void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpac
   assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_namespace_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__operatorservice__v1__list_clusters_request__init
+                     (Temporal__Api__Operatorservice__V1__ListClustersRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__ListClustersRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__list_clusters_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__list_clusters_request__pack
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__list_clusters_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__ListClustersRequest *
+       temporal__api__operatorservice__v1__list_clusters_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__ListClustersRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_clusters_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__list_clusters_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__list_clusters_response__init
+                     (Temporal__Api__Operatorservice__V1__ListClustersResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__ListClustersResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__list_clusters_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__list_clusters_response__pack
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__list_clusters_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__ListClustersResponse *
+       temporal__api__operatorservice__v1__list_clusters_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__ListClustersResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_clusters_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__list_clusters_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_clusters_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__cluster_metadata__init
+                     (Temporal__Api__Operatorservice__V1__ClusterMetadata         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__ClusterMetadata init_value = TEMPORAL__API__OPERATORSERVICE__V1__CLUSTER_METADATA__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__cluster_metadata__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__cluster_metadata__pack
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__cluster_metadata__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__ClusterMetadata *
+       temporal__api__operatorservice__v1__cluster_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__ClusterMetadata *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__cluster_metadata__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_search_attributes_request__field_descriptors[1] =
 {
   {
@@ -924,18 +1059,167 @@ const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_name
   (ProtobufCMessageInit) temporal__api__operatorservice__v1__delete_namespace_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[4] =
+#define temporal__api__operatorservice__v1__list_clusters_request__field_descriptors NULL
+#define temporal__api__operatorservice__v1__list_clusters_request__field_indices_by_name NULL
+#define temporal__api__operatorservice__v1__list_clusters_request__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_request__descriptor =
 {
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.ListClustersRequest",
+  "ListClustersRequest",
+  "Temporal__Api__Operatorservice__V1__ListClustersRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__ListClustersRequest),
+  0,
+  temporal__api__operatorservice__v1__list_clusters_request__field_descriptors,
+  temporal__api__operatorservice__v1__list_clusters_request__field_indices_by_name,
+  0,  temporal__api__operatorservice__v1__list_clusters_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__list_clusters_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_clusters_response__field_descriptors[1] =
+{
+  {
+    "clusters",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Operatorservice__V1__ListClustersResponse, n_clusters),
+    offsetof(Temporal__Api__Operatorservice__V1__ListClustersResponse, clusters),
+    &temporal__api__operatorservice__v1__cluster_metadata__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__list_clusters_response__field_indices_by_name[] = {
+  0,   /* field[0] = clusters */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__list_clusters_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.ListClustersResponse",
+  "ListClustersResponse",
+  "Temporal__Api__Operatorservice__V1__ListClustersResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__ListClustersResponse),
+  1,
+  temporal__api__operatorservice__v1__list_clusters_response__field_descriptors,
+  temporal__api__operatorservice__v1__list_clusters_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__list_clusters_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__list_clusters_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__cluster_metadata__field_descriptors[5] =
+{
+  {
+    "cluster_name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ClusterMetadata, cluster_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ClusterMetadata, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ClusterMetadata, address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history_shard_count",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ClusterMetadata, history_shard_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_connection_enabled",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ClusterMetadata, is_connection_enabled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__cluster_metadata__field_indices_by_name[] = {
+  2,   /* field[2] = address */
+  1,   /* field[1] = cluster_id */
+  0,   /* field[0] = cluster_name */
+  3,   /* field[3] = history_shard_count */
+  4,   /* field[4] = is_connection_enabled */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__cluster_metadata__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 5, 3 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__cluster_metadata__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.ClusterMetadata",
+  "ClusterMetadata",
+  "Temporal__Api__Operatorservice__V1__ClusterMetadata",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__ClusterMetadata),
+  5,
+  temporal__api__operatorservice__v1__cluster_metadata__field_descriptors,
+  temporal__api__operatorservice__v1__cluster_metadata__field_indices_by_name,
+  2,  temporal__api__operatorservice__v1__cluster_metadata__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__cluster_metadata__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[5] =
+{
+  { "ListClusters", &temporal__api__operatorservice__v1__list_clusters_request__descriptor, &temporal__api__operatorservice__v1__list_clusters_response__descriptor },
   { "DeleteNamespace", &temporal__api__operatorservice__v1__delete_namespace_request__descriptor, &temporal__api__operatorservice__v1__delete_namespace_response__descriptor },
   { "AddSearchAttributes", &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor },
   { "RemoveSearchAttributes", &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor },
   { "ListSearchAttributes", &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor },
 };
 const unsigned temporal__api__operatorservice__v1__operator_service__method_indices_by_name[] = {
-  1,        /* AddSearchAttributes */
-  0,        /* DeleteNamespace */
-  3,        /* ListSearchAttributes */
-  2         /* RemoveSearchAttributes */
+  2,        /* AddSearchAttributes */
+  1,        /* DeleteNamespace */
+  0,        /* ListClusters */
+  4,        /* ListSearchAttributes */
+  3         /* RemoveSearchAttributes */
 };
 const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor =
 {
@@ -944,17 +1228,25 @@ const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_se
   "OperatorService",
   "Temporal__Api__Operatorservice__V1__OperatorService",
   "temporal.api.operatorservice.v1",
-  4,
+  5,
   temporal__api__operatorservice__v1__operator_service__method_descriptors,
   temporal__api__operatorservice__v1__operator_service__method_indices_by_name
 };
+void temporal__api__operatorservice__v1__operator_service__list_clusters(ProtobufCService *service,
+                                                                         const Temporal__Api__Operatorservice__V1__ListClustersRequest *input,
+                                                                         Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure closure,
+                                                                         void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__operatorservice__v1__operator_service__delete_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
                                                                             Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__add_search_attributes(ProtobufCService *service,
                                                                                  const Temporal__Api__Operatorservice__V1__AddSearchAttributesRequest *input,
@@ -962,7 +1254,7 @@ void temporal__api__operatorservice__v1__operator_service__add_search_attributes
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__remove_search_attributes(ProtobufCService *service,
                                                                                     const Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest *input,
@@ -970,7 +1262,7 @@ void temporal__api__operatorservice__v1__operator_service__remove_search_attribu
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__list_search_attributes(ProtobufCService *service,
                                                                                   const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *input,
@@ -978,7 +1270,7 @@ void temporal__api__operatorservice__v1__operator_service__list_search_attribute
                                                                                   void *closure_data)
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
                                                                  Temporal__Api__Operatorservice__V1__OperatorService_ServiceDestroy destroy)

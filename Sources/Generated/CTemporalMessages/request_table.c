@@ -87,6 +87,7 @@ static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry;
 static const raftoral_message_type operatorservice_DeleteNamespaceRequest;
+static const raftoral_message_type operatorservice_ListClustersRequest;
 static const raftoral_message_type operatorservice_ListSearchAttributesRequest;
 static const raftoral_message_type operatorservice_RemoveSearchAttributesRequest;
 static const raftoral_message_type protocol_Message;
@@ -871,6 +872,12 @@ static const raftoral_field_rule operatorservice_DeleteNamespaceRequest_fields[4
     [3] = {.name = "namespace_delete_delay", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "delayed deletion of namespaces"},
 };
 static const raftoral_message_type operatorservice_DeleteNamespaceRequest = {"temporal.api.operatorservice.v1.DeleteNamespaceRequest", operatorservice_DeleteNamespaceRequest_fields, 4};
+
+static const raftoral_field_rule operatorservice_ListClustersRequest_fields[3] = {
+    [1] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+};
+static const raftoral_message_type operatorservice_ListClustersRequest = {"temporal.api.operatorservice.v1.ListClustersRequest", operatorservice_ListClustersRequest_fields, 3};
 
 static const raftoral_field_rule operatorservice_ListSearchAttributesRequest_fields[2] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2151,7 +2158,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/DeleteNexusEndpoint", NULL, "Nexus"},
     {"/temporal.api.operatorservice.v1.OperatorService/DescribeNamespaceRestore", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint", NULL, "Nexus"},
-    {"/temporal.api.operatorservice.v1.OperatorService/ListClusters", NULL, "replication between clusters"},
+    {"/temporal.api.operatorservice.v1.OperatorService/ListClusters", &operatorservice_ListClustersRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints", NULL, "Nexus"},
     {"/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes", &operatorservice_ListSearchAttributesRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/RemoveRemoteCluster", NULL, "replication between clusters"},

@@ -520,7 +520,7 @@ void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[19] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[20] =
 {
   {
     "execution",
@@ -703,6 +703,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "most_recent_worker_version_stamp",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, most_recent_worker_version_stamp),
+    &temporal__api__common__v1__worker_version_stamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "execution_duration",
     17,
     PROTOBUF_C_LABEL_NONE,
@@ -755,16 +767,17 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_info__fiel
   11,   /* field[11] = auto_reset_points */
   3,   /* field[3] = close_time */
   0,   /* field[0] = execution */
-  15,   /* field[15] = execution_duration */
+  16,   /* field[16] = execution_duration */
   8,   /* field[8] = execution_time */
-  17,   /* field[17] = first_run_id */
+  18,   /* field[18] = first_run_id */
   5,   /* field[5] = history_length */
   14,   /* field[14] = history_size_bytes */
   9,   /* field[9] = memo */
+  15,   /* field[15] = most_recent_worker_version_stamp */
   7,   /* field[7] = parent_execution */
   6,   /* field[6] = parent_namespace_id */
-  18,   /* field[18] = priority */
-  16,   /* field[16] = root_execution */
+  19,   /* field[19] = priority */
+  17,   /* field[17] = root_execution */
   10,   /* field[10] = search_attributes */
   2,   /* field[2] = start_time */
   13,   /* field[13] = state_transition_count */
@@ -772,13 +785,12 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_info__fiel
   12,   /* field[12] = task_queue */
   1,   /* field[1] = type */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[4 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 17, 15 },
-  { 21, 17 },
-  { 24, 18 },
-  { 0, 19 }
+  { 21, 18 },
+  { 24, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor =
 {
@@ -788,10 +800,10 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo),
-  19,
+  20,
   temporal__api__workflow__v1__workflow_execution_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name,
-  4,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
+  3,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1521,11 +1533,11 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_activ
     22,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingActivityInfo, _priority_case),
     offsetof(Temporal__Api__Workflow__V1__PendingActivityInfo, priority),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
@@ -1750,20 +1762,8 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_points__desc
   (ProtobufCMessageInit) temporal__api__workflow__v1__reset_points__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__reset_point_info__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__reset_point_info__field_descriptors[5] =
 {
-  {
-    "binary_checksum",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Temporal__Api__Workflow__V1__ResetPointInfo, binary_checksum),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
   {
     "run_id",
     2,
@@ -1826,18 +1826,17 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__reset_point_i
   },
 };
 static const unsigned temporal__api__workflow__v1__reset_point_info__field_indices_by_name[] = {
-  0,   /* field[0] = binary_checksum */
-  5,   /* field[5] = build_id */
-  3,   /* field[3] = create_time */
-  2,   /* field[2] = first_workflow_task_completed_id */
-  4,   /* field[4] = resettable */
-  1,   /* field[1] = run_id */
+  4,   /* field[4] = build_id */
+  2,   /* field[2] = create_time */
+  1,   /* field[1] = first_workflow_task_completed_id */
+  3,   /* field[3] = resettable */
+  0,   /* field[0] = run_id */
 };
 static const ProtobufCIntRange temporal__api__workflow__v1__reset_point_info__number_ranges[2 + 1] =
 {
-  { 1, 0 },
-  { 6, 4 },
-  { 0, 6 }
+  { 2, 0 },
+  { 6, 3 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__descriptor =
 {
@@ -1847,7 +1846,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__
   "Temporal__Api__Workflow__V1__ResetPointInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__ResetPointInfo),
-  6,
+  5,
   temporal__api__workflow__v1__reset_point_info__field_descriptors,
   temporal__api__workflow__v1__reset_point_info__field_indices_by_name,
   2,  temporal__api__workflow__v1__reset_point_info__number_ranges,

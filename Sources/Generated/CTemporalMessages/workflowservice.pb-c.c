@@ -12024,7 +12024,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__query_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[2] =
 {
   {
     "query_result",
@@ -12050,28 +12050,15 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "link",
-    3,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_MESSAGE,
-    0,   /* quantifier_offset */
-    offsetof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse, link),
-    &temporal__api__common__v1__link__descriptor,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name[] = {
-  2,   /* field[2] = link */
   1,   /* field[1] = query_rejected */
   0,   /* field[0] = query_result */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__query_workflow_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_response__descriptor =
 {
@@ -12081,7 +12068,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   "Temporal__Api__Workflowservice__V1__QueryWorkflowResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse),
-  3,
+  2,
   temporal__api__workflowservice__v1__query_workflow_response__field_descriptors,
   temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__query_workflow_response__number_ranges,

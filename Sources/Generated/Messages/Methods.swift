@@ -107,6 +107,7 @@ extension Method {
         Method("/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", role: .admin, namespace: .existing, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", role: .admin, namespace: .existing, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", role: .operator_, namespace: .existing, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
+        Method("/temporal.api.operatorservice.v1.OperatorService/ListClusters", role: .reader, namespace: .cluster, level: 0, needsRuns: false, whenUnready: .leaves, size: .largeAnswer),
         Method("/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace", role: .admin, namespace: .cluster, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes", role: .admin, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes", role: .admin, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),

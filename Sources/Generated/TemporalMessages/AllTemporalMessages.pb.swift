@@ -361,6 +361,9 @@ package enum AllTemporalMessages {
         Temporal.RemoveSearchAttributesResponse.self,
         Temporal.DeleteNamespaceRequest.self,
         Temporal.DeleteNamespaceResponse.self,
+        Temporal.ListClustersRequest.self,
+        Temporal.ListClustersResponse.self,
+        Temporal.ClusterMetadata.self,
     ]
 }
 

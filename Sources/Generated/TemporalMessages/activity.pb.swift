@@ -14,9 +14,9 @@ extension Temporal {
         public var startToCloseTimeout: Temporal.Duration?
         public var heartbeatTimeout: Temporal.Duration?
         public var retryPolicy: Temporal.RetryPolicy?
-        public var priority: [UInt8]
+        public var priority: [UInt8]?
 
-        public init(taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = []) {
+        public init(taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8]? = nil) {
             self.taskQueue = taskQueue
             self.scheduleToCloseTimeout = scheduleToCloseTimeout
             self.scheduleToStartTimeout = scheduleToStartTimeout
@@ -49,7 +49,7 @@ extension Temporal.ActivityOptions: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout),
             heartbeatTimeout: try FieldReader.message(raw.pointee.heartbeat_timeout),
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: raw.pointee._priority_case.rawValue == 7 ? FieldReader.bytes(raw.pointee.priority) : nil)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -59,6 +59,6 @@ extension Temporal.ActivityOptions: ProtobufMessage {
         raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
         raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
         raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.priority = writer.bytes(self.priority)
+        if let value = self.priority { raw.pointee._priority_case.rawValue = 7; raw.pointee.priority = writer.bytes(value) }
     }
 }

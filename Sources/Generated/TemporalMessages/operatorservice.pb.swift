@@ -285,12 +285,129 @@ extension Temporal.DeleteNamespaceResponse: ProtobufMessage {
     }
 }
 
+extension Temporal {
+    public struct ListClustersRequest: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.ListClustersRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__ListClustersRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__list_clusters_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.ListClustersRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__list_clusters_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct ListClustersResponse: ComparedByEncoding {
+        public var clusters: [Temporal.ClusterMetadata]
+
+        public init(clusters: [Temporal.ClusterMetadata] = []) {
+            self.clusters = clusters
+        }
+    }
+}
+
+extension Temporal.ListClustersResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__ListClustersResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__list_clusters_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.ListClustersResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__list_clusters_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListClustersResponse.clusters") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_clusters = self.clusters.count
+        raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct ClusterMetadata: ComparedByEncoding {
+        public var clusterName: String
+        public var clusterID: String
+        public var address: String
+        public var historyShardCount: Int32
+        public var isConnectionEnabled: Bool
+
+        public init(clusterName: String = "", clusterID: String = "", address: String = "", historyShardCount: Int32 = 0, isConnectionEnabled: Bool = false) {
+            self.clusterName = clusterName
+            self.clusterID = clusterID
+            self.address = address
+            self.historyShardCount = historyShardCount
+            self.isConnectionEnabled = isConnectionEnabled
+        }
+    }
+}
+
+extension Temporal.ClusterMetadata: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__ClusterMetadata
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__cluster_metadata__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.ClusterMetadata" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__cluster_metadata__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusterName: try FieldReader.text(raw.pointee.cluster_name, "temporal.api.operatorservice.v1.ClusterMetadata.cluster_name"),
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "temporal.api.operatorservice.v1.ClusterMetadata.cluster_id"),
+            address: try FieldReader.text(raw.pointee.address, "temporal.api.operatorservice.v1.ClusterMetadata.address"),
+            historyShardCount: raw.pointee.history_shard_count,
+            isConnectionEnabled: raw.pointee.is_connection_enabled != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.cluster_name = writer.text(self.clusterName)
+        raw.pointee.cluster_id = writer.text(self.clusterID)
+        raw.pointee.address = writer.text(self.address)
+        raw.pointee.history_shard_count = self.historyShardCount
+        raw.pointee.is_connection_enabled = self.isConnectionEnabled ? 1 : 0
+    }
+}
+
 /// The paths of `temporal.api.operatorservice.v1.OperatorService`.
 public enum TemporalOperatorServicePath {
+    public static let listClusters = "/temporal.api.operatorservice.v1.OperatorService/ListClusters"
     public static let deleteNamespace = "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace"
     public static let addSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes"
     public static let removeSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes"
     public static let listSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes"
+}
+
+extension Temporal.ListClustersRequest: MethodRequest {
+    package typealias Answer = Temporal.ListClustersResponse
+    package static var methodPath: String { TemporalOperatorServicePath.listClusters }
 }
 
 extension Temporal.DeleteNamespaceRequest: MethodRequest {

@@ -22,13 +22,14 @@ extension Temporal {
         public var taskQueue: String
         public var stateTransitionCount: Int64
         public var historySizeBytes: Int64
+        public var mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp?
         public var executionDuration: Temporal.Duration?
         public var rootExecution: Temporal.WorkflowExecution?
         public var firstRunID: String
         public var priority: [UInt8]
         public var autoResetPoints: Temporal.ResetPoints?
 
-        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil) {
+        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp? = nil, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil) {
             self.execution = execution
             self.type = type
             self.startTime = startTime
@@ -43,6 +44,7 @@ extension Temporal {
             self.taskQueue = taskQueue
             self.stateTransitionCount = stateTransitionCount
             self.historySizeBytes = historySizeBytes
+            self.mostRecentWorkerVersionStamp = mostRecentWorkerVersionStamp
             self.executionDuration = executionDuration
             self.rootExecution = rootExecution
             self.firstRunID = firstRunID
@@ -81,6 +83,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.workflow.v1.WorkflowExecutionInfo.task_queue"),
             stateTransitionCount: raw.pointee.state_transition_count,
             historySizeBytes: raw.pointee.history_size_bytes,
+            mostRecentWorkerVersionStamp: try FieldReader.message(raw.pointee.most_recent_worker_version_stamp),
             executionDuration: try FieldReader.message(raw.pointee.execution_duration),
             rootExecution: try FieldReader.message(raw.pointee.root_execution),
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "temporal.api.workflow.v1.WorkflowExecutionInfo.first_run_id"),
@@ -105,6 +108,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
         raw.pointee.task_queue = writer.text(self.taskQueue)
         raw.pointee.state_transition_count = self.stateTransitionCount
         raw.pointee.history_size_bytes = self.historySizeBytes
+        raw.pointee.most_recent_worker_version_stamp = writer.message(self.mostRecentWorkerVersionStamp)
         raw.pointee.execution_duration = writer.message(self.executionDuration)
         raw.pointee.root_execution = writer.message(self.rootExecution)
         raw.pointee.first_run_id = writer.text(self.firstRunID)
@@ -332,11 +336,11 @@ extension Temporal {
         public var lastAttemptCompleteTime: Temporal.Timestamp?
         public var nextAttemptScheduleTime: Temporal.Timestamp?
         public var paused: Bool
-        public var priority: [UInt8]
+        public var priority: [UInt8]?
         public var pauseInfo: Temporal.PendingActivityInfo.PauseInfo?
         public var activityOptions: Temporal.ActivityOptions?
 
-        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, state: Temporal.PendingActivityState = .unspecified, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, maximumAttempts: Int32 = 0, scheduledTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, paused: Bool = false, priority: [UInt8] = [], pauseInfo: Temporal.PendingActivityInfo.PauseInfo? = nil, activityOptions: Temporal.ActivityOptions? = nil) {
+        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, state: Temporal.PendingActivityState = .unspecified, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, maximumAttempts: Int32 = 0, scheduledTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, paused: Bool = false, priority: [UInt8]? = nil, pauseInfo: Temporal.PendingActivityInfo.PauseInfo? = nil, activityOptions: Temporal.ActivityOptions? = nil) {
             self.activityID = activityID
             self.activityType = activityType
             self.state = state
@@ -391,7 +395,7 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
             lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
             nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
             paused: raw.pointee.paused != 0,
-            priority: FieldReader.bytes(raw.pointee.priority),
+            priority: raw.pointee._priority_case.rawValue == 22 ? FieldReader.bytes(raw.pointee.priority) : nil,
             pauseInfo: try FieldReader.message(raw.pointee.pause_info),
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
@@ -413,7 +417,7 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
         raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
         raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
         raw.pointee.paused = self.paused ? 1 : 0
-        raw.pointee.priority = writer.bytes(self.priority)
+        if let value = self.priority { raw.pointee._priority_case.rawValue = 22; raw.pointee.priority = writer.bytes(value) }
         raw.pointee.pause_info = writer.message(self.pauseInfo)
         raw.pointee.activity_options = writer.message(self.activityOptions)
     }
@@ -612,15 +616,13 @@ extension Temporal.ResetPoints: ProtobufMessage {
 
 extension Temporal {
     public struct ResetPointInfo: ComparedByEncoding {
-        public var binaryChecksum: String
         public var runID: String
         public var firstWorkflowTaskCompletedID: Int64
         public var createTime: Temporal.Timestamp?
         public var resettable: Bool
         public var buildID: String
 
-        public init(binaryChecksum: String = "", runID: String = "", firstWorkflowTaskCompletedID: Int64 = 0, createTime: Temporal.Timestamp? = nil, resettable: Bool = false, buildID: String = "") {
-            self.binaryChecksum = binaryChecksum
+        public init(runID: String = "", firstWorkflowTaskCompletedID: Int64 = 0, createTime: Temporal.Timestamp? = nil, resettable: Bool = false, buildID: String = "") {
             self.runID = runID
             self.firstWorkflowTaskCompletedID = firstWorkflowTaskCompletedID
             self.createTime = createTime
@@ -645,7 +647,6 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.workflow.v1.ResetPointInfo.binary_checksum"),
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflow.v1.ResetPointInfo.run_id"),
             firstWorkflowTaskCompletedID: raw.pointee.first_workflow_task_completed_id,
             createTime: try FieldReader.message(raw.pointee.create_time),
@@ -654,7 +655,6 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.first_workflow_task_completed_id = self.firstWorkflowTaskCompletedID
         raw.pointee.create_time = writer.message(self.createTime)

@@ -3727,12 +3727,10 @@ extension Temporal {
     public struct QueryWorkflowResponse: ComparedByEncoding {
         public var queryResult: [UInt8]
         public var queryRejected: Temporal.QueryRejected?
-        public var link: Temporal.Link?
 
-        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil, link: Temporal.Link? = nil) {
+        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil) {
             self.queryResult = queryResult
             self.queryRejected = queryRejected
-            self.link = link
         }
     }
 }
@@ -3753,14 +3751,12 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             queryResult: FieldReader.bytes(raw.pointee.query_result),
-            queryRejected: try FieldReader.message(raw.pointee.query_rejected),
-            link: try FieldReader.message(raw.pointee.link))
+            queryRejected: try FieldReader.message(raw.pointee.query_rejected))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.query_result = writer.bytes(self.queryResult)
         raw.pointee.query_rejected = writer.message(self.queryRejected)
-        raw.pointee.link = writer.message(self.link)
     }
 }
 

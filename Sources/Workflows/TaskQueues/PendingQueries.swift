@@ -189,9 +189,7 @@ final class PendingQueries {
         } else if let reason = Validation.payload(result.answer.count) {
             query.call.failQuery(reason)
         } else {
-            query.call.respond(
-                Temporal.QueryWorkflowResponse(
-                    queryResult: result.answer, link: query.run.link(reason: "Query processed")))
+            query.call.respond(Temporal.QueryWorkflowResponse(queryResult: result.answer))
         }
         return true
     }

@@ -22,8 +22,8 @@ extension Execution {
             historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentExecution: state.parent?.execution,
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
-            memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
-            taskQueue: request.taskQueue?.name ?? "",
+            memo: request.memo?.encoded() ?? [], searchAttributes: shownSearchAttributes?.encoded() ?? [],
+            taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: state.transitionCount,
             historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
             executionDuration: isRunning
                 ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
@@ -46,6 +46,9 @@ extension Execution {
         let runTimeout = request.workflowRunTimeout.milliseconds
         var info = info
         info.autoResetPoints = Temporal.ResetPoints(points: state.resetPoints)
+        info.mostRecentWorkerVersionStamp = state.resetPoints.prefix(Int(state.buildPlace)).last.map {
+            Temporal.WorkerVersionStamp(buildID: $0.buildID)
+        }
         return Temporal.DescribeWorkflowExecutionResponse(
             executionConfig: Temporal.WorkflowExecutionConfig(
                 taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
@@ -106,7 +109,7 @@ extension PendingActivity {
             scheduledTime: time(attemptMilliseconds),
             expirationTime: close == 0 ? nil : time(scheduledMilliseconds + close), lastFailure: lastFailure,
             lastWorkerIdentity: identity,
-            currentRetryInterval: attempt > 1 && !isStarted && endedMilliseconds > 0
+            currentRetryInterval: attempt > 1 && !isStarted && pause == nil && endedMilliseconds > 0
                 ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
             lastAttemptCompleteTime: time(endedMilliseconds),
             nextAttemptScheduleTime: isQueued || pause != nil ? nil : time(attemptMilliseconds), paused: pause != nil,

@@ -8,6 +8,7 @@ extension TemporalService {
     func register(on router: Router) {
         serve(Self.getSystemInfo, on: router)
         serve(Self.getClusterInfo, on: router)
+        serve(Self.listClusters, on: router)
         serve(Self.startWorkflowExecution, on: router)
         serve(Self.signalWithStartWorkflowExecution, on: router)
         serve(Self.getWorkflowExecutionHistory, on: router)

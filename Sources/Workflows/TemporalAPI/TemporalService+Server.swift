@@ -29,6 +29,14 @@ extension TemporalService {
                 serverVersion: Self.serverVersion, clusterID: node.clusterID, clusterName: Workflows.clusterName,
                 historyShardCount: 1, persistenceStore: "raftoral", visibilityStore: "raftoral"))
     }
+
+    /// Nothing is replicated to other clusters, so this is the only one.
+    func listClusters(_ call: any ServiceCall, _ request: Temporal.ListClustersRequest) {
+        let own = Temporal.ClusterMetadata(
+            clusterName: Workflows.clusterName, clusterID: node.clusterID, address: "\(node.address)",
+            historyShardCount: 1, isConnectionEnabled: true)
+        call.respond(Temporal.ListClustersResponse(clusters: [own]))
+    }
 }
 
 extension Workflows {

@@ -41,7 +41,7 @@ extension TemporalService {
                     pollers: queue.pollers, stats: queue.stats,
                     taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
                     versioningInfo: .init(currentVersion: "__unversioned__", updateTime: .never),
-                    config: request.reportConfig ? queue.queue.settings?.config ?? .init() : nil,
+                    config: request.reportConfig ? queue.queue.settings?.config : nil,
                     effectiveRateLimit: queue.rateLimit,
                     statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))
         }

@@ -175,9 +175,7 @@ struct TemporalService {
             runs.find(request.execution, in: namespace, for: call) { run in
                 if run.isRejected(by: request.queryRejectCondition) {
                     return call.respond(
-                        Temporal.QueryWorkflowResponse(
-                            queryRejected: Temporal.QueryRejected(status: run.state.status),
-                            link: run.link(reason: "Query rejected")))
+                        Temporal.QueryWorkflowResponse(queryRejected: Temporal.QueryRejected(status: run.state.status)))
                 }
                 if let function = run.function { return answer(call, query, of: function) }
                 guard dispatcher.isLeading else { return call.fail(.unavailable, "another node leads: ask again") }

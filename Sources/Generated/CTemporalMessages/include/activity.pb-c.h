@@ -25,6 +25,12 @@ typedef struct Temporal__Api__Activity__V1__ActivityOptions Temporal__Api__Activ
 
 /* --- messages --- */
 
+typedef enum {
+  TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY__NOT_SET = 0,
+  TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY_PRIORITY = 7
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY__CASE)
+} Temporal__Api__Activity__V1__ActivityOptions__PriorityCase;
+
 struct  Temporal__Api__Activity__V1__ActivityOptions
 {
   ProtobufCMessage base;
@@ -34,11 +40,14 @@ struct  Temporal__Api__Activity__V1__ActivityOptions
   Temporal__Api__Common__V1__Duration *start_to_close_timeout;
   Temporal__Api__Common__V1__Duration *heartbeat_timeout;
   Temporal__Api__Common__V1__RetryPolicy *retry_policy;
-  ProtobufCBinaryData priority;
+  Temporal__Api__Activity__V1__ActivityOptions__PriorityCase _priority_case;
+  union {
+    ProtobufCBinaryData priority;
+  };
 };
 #define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_options__descriptor) \
-    , NULL, NULL, NULL, NULL, NULL, NULL, {0,NULL} }
+    , NULL, NULL, NULL, NULL, NULL, NULL, TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY__NOT_SET, {0} }
 
 
 /* Temporal__Api__Activity__V1__ActivityOptions methods */

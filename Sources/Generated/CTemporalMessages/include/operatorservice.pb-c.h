@@ -28,6 +28,9 @@ typedef struct Temporal__Api__Operatorservice__V1__RemoveSearchAttributesRequest
 typedef struct Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse Temporal__Api__Operatorservice__V1__RemoveSearchAttributesResponse;
 typedef struct Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest;
 typedef struct Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse;
+typedef struct Temporal__Api__Operatorservice__V1__ListClustersRequest Temporal__Api__Operatorservice__V1__ListClustersRequest;
+typedef struct Temporal__Api__Operatorservice__V1__ListClustersResponse Temporal__Api__Operatorservice__V1__ListClustersResponse;
+typedef struct Temporal__Api__Operatorservice__V1__ClusterMetadata Temporal__Api__Operatorservice__V1__ClusterMetadata;
 
 
 /* --- enums --- */
@@ -165,6 +168,40 @@ struct  Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse
 #define TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NAMESPACE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__delete_namespace_response__descriptor) \
     , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Operatorservice__V1__ListClustersRequest
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__list_clusters_request__descriptor) \
+     }
+
+
+struct  Temporal__Api__Operatorservice__V1__ListClustersResponse
+{
+  ProtobufCMessage base;
+  size_t n_clusters;
+  Temporal__Api__Operatorservice__V1__ClusterMetadata **clusters;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__LIST_CLUSTERS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__list_clusters_response__descriptor) \
+    , 0,NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__ClusterMetadata
+{
+  ProtobufCMessage base;
+  char *cluster_name;
+  char *cluster_id;
+  char *address;
+  int32_t history_shard_count;
+  protobuf_c_boolean is_connection_enabled;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__CLUSTER_METADATA__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__cluster_metadata__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest methods */
@@ -331,6 +368,63 @@ Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *
 void   temporal__api__operatorservice__v1__delete_namespace_response__free_unpacked
                      (Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__ListClustersRequest methods */
+void   temporal__api__operatorservice__v1__list_clusters_request__init
+                     (Temporal__Api__Operatorservice__V1__ListClustersRequest         *message);
+size_t temporal__api__operatorservice__v1__list_clusters_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message);
+size_t temporal__api__operatorservice__v1__list_clusters_request__pack
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__list_clusters_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListClustersRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__ListClustersRequest *
+       temporal__api__operatorservice__v1__list_clusters_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__list_clusters_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__ListClustersResponse methods */
+void   temporal__api__operatorservice__v1__list_clusters_response__init
+                     (Temporal__Api__Operatorservice__V1__ListClustersResponse         *message);
+size_t temporal__api__operatorservice__v1__list_clusters_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message);
+size_t temporal__api__operatorservice__v1__list_clusters_response__pack
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__list_clusters_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListClustersResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__ListClustersResponse *
+       temporal__api__operatorservice__v1__list_clusters_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__list_clusters_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__ClusterMetadata methods */
+void   temporal__api__operatorservice__v1__cluster_metadata__init
+                     (Temporal__Api__Operatorservice__V1__ClusterMetadata         *message);
+size_t temporal__api__operatorservice__v1__cluster_metadata__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message);
+size_t temporal__api__operatorservice__v1__cluster_metadata__pack
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__cluster_metadata__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ClusterMetadata   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__ClusterMetadata *
+       temporal__api__operatorservice__v1__cluster_metadata__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest_Closure)
@@ -369,6 +463,15 @@ typedef void (*Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest_Closur
 typedef void (*Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure)
                  (const Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__ListClustersRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__ListClustersRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__ListClustersResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__ClusterMetadata_Closure)
+                 (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -376,6 +479,10 @@ typedef struct Temporal__Api__Operatorservice__V1__OperatorService_Service Tempo
 struct Temporal__Api__Operatorservice__V1__OperatorService_Service
 {
   ProtobufCService base;
+  void (*list_clusters)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                        const Temporal__Api__Operatorservice__V1__ListClustersRequest *input,
+                        Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure closure,
+                        void *closure_data);
   void (*delete_namespace)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
                            const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
                            Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
@@ -400,10 +507,15 @@ void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__
     { &temporal__api__operatorservice__v1__operator_service__descriptor, protobuf_c_service_invoke_internal, NULL }
 #define TEMPORAL__API__OPERATORSERVICE__V1__OPERATOR_SERVICE__INIT(function_prefix__) \
     { TEMPORAL__API__OPERATORSERVICE__V1__OPERATOR_SERVICE__BASE_INIT,\
+      function_prefix__ ## list_clusters,\
       function_prefix__ ## delete_namespace,\
       function_prefix__ ## add_search_attributes,\
       function_prefix__ ## remove_search_attributes,\
       function_prefix__ ## list_search_attributes  }
+void temporal__api__operatorservice__v1__operator_service__list_clusters(ProtobufCService *service,
+                                                                         const Temporal__Api__Operatorservice__V1__ListClustersRequest *input,
+                                                                         Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure closure,
+                                                                         void *closure_data);
 void temporal__api__operatorservice__v1__operator_service__delete_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Operatorservice__V1__DeleteNamespaceRequest *input,
                                                                             Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse_Closure closure,
@@ -435,6 +547,9 @@ extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__remo
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_namespace_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__cluster_metadata__descriptor;
 extern const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor;
 
 PROTOBUF_C__END_DECLS

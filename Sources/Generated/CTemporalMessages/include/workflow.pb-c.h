@@ -67,6 +67,7 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   char *task_queue;
   int64_t state_transition_count;
   int64_t history_size_bytes;
+  Temporal__Api__Common__V1__WorkerVersionStamp *most_recent_worker_version_stamp;
   Temporal__Api__Common__V1__Duration *execution_duration;
   Temporal__Api__Common__V1__WorkflowExecution *root_execution;
   char *first_run_id;
@@ -83,7 +84,7 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_info__descriptor) \
-    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
+    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry
@@ -186,6 +187,12 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo
     , NULL, TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO__PAUSE_INFO__PAUSED_BY__NOT_SET, {0} }
 
 
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY_PRIORITY = 22
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__CASE)
+} Temporal__Api__Workflow__V1__PendingActivityInfo__PriorityCase;
+
 struct  Temporal__Api__Workflow__V1__PendingActivityInfo
 {
   ProtobufCMessage base;
@@ -205,13 +212,16 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo
   Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
   Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
   protobuf_c_boolean paused;
-  ProtobufCBinaryData priority;
   Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo *pause_info;
   Temporal__Api__Activity__V1__ActivityOptions *activity_options;
+  Temporal__Api__Workflow__V1__PendingActivityInfo__PriorityCase _priority_case;
+  union {
+    ProtobufCBinaryData priority;
+  };
 };
 #define TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__pending_activity_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, {0,NULL}, NULL, NULL }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, NULL, NULL, TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__OnConflictOptions
@@ -251,7 +261,6 @@ struct  Temporal__Api__Workflow__V1__ResetPoints
 struct  Temporal__Api__Workflow__V1__ResetPointInfo
 {
   ProtobufCMessage base;
-  char *binary_checksum;
   char *run_id;
   int64_t first_workflow_task_completed_id;
   Temporal__Api__Common__V1__Timestamp *create_time;
@@ -260,7 +269,7 @@ struct  Temporal__Api__Workflow__V1__ResetPointInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__RESET_POINT_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__reset_point_info__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, (char *)protobuf_c_empty_string }
 
 
 typedef enum {

@@ -1383,11 +1383,10 @@ struct  Temporal__Api__Workflowservice__V1__QueryWorkflowResponse
   ProtobufCMessage base;
   ProtobufCBinaryData query_result;
   Temporal__Api__Query__V1__QueryRejected *query_rejected;
-  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__QUERY_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__query_workflow_response__descriptor) \
-    , {0,NULL}, NULL, NULL }
+    , {0,NULL}, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest

@@ -1,0 +1,53 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// Search attributes that follow from the state of a run. They are not stored, so no other run inherits them.
+extension Execution {
+    /// For descriptions and lists: those that were set, and the computed ones.
+    package var shownSearchAttributes: Temporal.SearchAttributes? {
+        var shown = request.searchAttributes
+        func show(_ name: String, _ keywords: [String]) {
+            var fields = shown?.indexedFields ?? [:]
+            fields[name] = Temporal.Payload(keywords: keywords)
+            shown = Temporal.SearchAttributes(indexedFields: fields)
+        }
+        if !state.resetPoints.isEmpty {
+            show("BuildIds", ["unversioned"] + state.resetPoints.map { "unversioned:\($0.buildID)" })
+        }
+        let pausedTypes = Set(activities.compactMap { $0.pause == nil ? nil : $0.attributes.activityType?.name })
+        if !pausedTypes.isEmpty {
+            show("TemporalPauseInfo", pausedTypes.ordered().map { "property:activityType=\($0)" })
+        }
+        return shown
+    }
+}
+
+extension Temporal.Payload {
+    /// The value of a search attribute.
+    package init(text: String, type: String) { self.init(json: Self.quoted(text), type: type) }
+
+    /// The first ones, as far as they fit into the value of a search attribute.
+    fileprivate init(keywords: [String]) {
+        var json = [UInt8(ascii: "[")]
+        for keyword in keywords {
+            let element = (json.count > 1 ? [UInt8(ascii: ",")] : []) + Self.quoted(keyword)
+            guard json.count + element.count < Temporal.SearchAttributes.valueByteCountMax else { break }
+            json += element
+        }
+        self.init(json: json + [UInt8(ascii: "]")], type: "KeywordList")
+    }
+
+    private init(json: [UInt8], type: String) {
+        self.init(metadata: ["encoding": Array("json/plain".utf8), "type": Array(type.utf8)], data: json)
+    }
+
+    /// RFC 8259 §7.
+    private static func quoted(_ text: String) -> [UInt8] {
+        let escaped = text.utf8.flatMap { byte -> [UInt8] in
+            if byte < 0x20 { return Array("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8) }
+            return "\"\\".utf8.contains(byte) ? [UInt8(ascii: "\\"), byte] : [byte]
+        }
+        let quote = [UInt8(ascii: "\"")]
+        return quote + escaped + quote
+    }
+}

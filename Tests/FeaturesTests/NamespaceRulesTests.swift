@@ -34,7 +34,7 @@ final class NamespaceRulesTests: XCTestCase {
     }
 
     func test_archivalAndOtherClustersAreRefused() {
-        XCTAssertNil(registration { ($0.historyArchivalState, $0.activeClusterName) = (.disabled, "raftoral") })
+        XCTAssertNil(registration { ($0.historyArchivalState, $0.activeClusterName) = (.disabled, "active") })
         XCTAssertNotNil(registration { $0.visibilityArchivalState = .enabled })
         XCTAssertNotNil(registration { $0.clusters = [.init(clusterName: "other")] })
     }

@@ -97,3 +97,18 @@ def test_the_backlog_of_a_task_queue_is_described(temporal):
     temporal.start("waiting", queue="backlog")
     described = temporal.json("task-queue describe --task-queue backlog --task-queue-type workflow")
     assert [stats["approximateBacklogCount"] for stats in described["stats"]] == [1]
+
+
+def test_a_task_queue_without_settings_has_no_configuration(temporal):
+    queue = "--task-queue configured --task-queue-type activity"
+    assert "No configuration found" in temporal.text(f"task-queue config get {queue}")
+    temporal.text(f"task-queue config set {queue} --queue-rps-limit 7")
+    assert "7.00 rps" in temporal.text(f"task-queue config get {queue}")
+
+
+def test_the_one_cluster_is_listed_under_the_name_that_scripts_give(temporal):
+    [cluster] = temporal.json("operator cluster list")
+    assert (cluster["clusterName"], cluster["address"]) == ("active", temporal.address)
+    assert cluster["clusterId"] == temporal.json("operator cluster describe")["clusterId"]
+    temporal.text("operator namespace create --namespace moved --cluster active --active-cluster active")
+    assert "there is no cluster 'standby'" in temporal.error("operator namespace create --namespace other --cluster standby")

@@ -40,6 +40,6 @@ extension TemporalService {
 }
 
 extension Workflows {
-    /// What Temporal's API calls the cluster.
-    package static let clusterName = "raftoral"
+    /// What Temporal's API calls the cluster. It is the default of Temporal's server, which scripts name when they create namespaces.
+    package static let clusterName = "active"
 }

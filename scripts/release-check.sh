@@ -26,6 +26,15 @@ simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 kills() { make crash; }
 churn() { make churn; }
 temporal() { make kills-temporal && make polls-temporal && make kills-orders; }
+# Temporal's Web UI in Chromium. Its page of deployments needs worker versioning.
+ui() {
+    local folder python
+    folder=$(scripts/reference-data.sh temporal) || return
+    scripts/deps.sh chromium iproute2 nftables && make build || return
+    python=$(scripts/venv.sh) || return
+    "$python" -m pip install --quiet --disable-pip-version-check playwright || return
+    "$python" "$folder/official_ui.py" .build/release/raftoral --temporal .venv/bin/temporal --only '^(?!deployments$)'
+}
 address() { make test-asan; }
 thread() { make test-tsan; }
 # Whether they run, not what they measure.
@@ -36,7 +45,7 @@ benchmarks() {
         make bench-growth SCALE=0.01
 }
 
-all=(dist cluster versions examples simulate kills churn temporal address thread benchmarks)
+all=(dist cluster versions examples simulate kills churn temporal ui address thread benchmarks)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -206,8 +206,8 @@ package final class Router {
 
     /// Whether the caller has the role in the namespace; for the whole cluster, if that is nil.
     package func caller(of call: any ServiceCall, has role: Method.Role, in namespace: String?) -> Bool {
-        guard let access, let call = call as? UnaryCall else { return true }
-        return access.refusal(of: call.caller, needing: role, in: namespace.map { .namespace($0) } ?? .cluster) == nil
+        guard let access, let caller = call.origin else { return true }
+        return access.refusal(of: caller, needing: role, in: namespace.map { .namespace($0) } ?? .cluster) == nil
     }
 
     // MARK: - Calls

@@ -93,9 +93,9 @@ extension ExecutionState {
             trouble.isTimeout
             ? ("WorkflowTaskTimedOut", "StartToClose") : ("WorkflowTaskFailed", trouble.cause.reportedName)
         var attributes = request.searchAttributes ?? .init()
-        attributes.indexedFields[Self.reportedProblems] = Temporal.Payload(
-            metadata: ["encoding": Array("json/plain".utf8), "type": Array("KeywordList".utf8)],
-            data: Array(#"["category=\#(category)","cause=\#(category)Cause\#(cause)"]"#.utf8))
+        attributes.indexedFields[Self.reportedProblems] = .init(keywords: [
+            "category=\(category)", "cause=\(category)Cause\(cause)",
+        ])
         return attributes
     }
 }

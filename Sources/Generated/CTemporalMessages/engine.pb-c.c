@@ -7334,7 +7334,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[46] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[48] =
 {
   {
     "run_id",
@@ -7888,6 +7888,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "transition_count",
+    53,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "build_place",
+    54,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, build_place),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -7895,6 +7919,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
+  47,   /* field[47] = build_place */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -7933,15 +7958,17 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
   11,   /* field[11] = timers */
+  46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
-  { 0, 46 }
+  { 53, 46 },
+  { 0, 48 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -7951,10 +7978,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  46,
+  48,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  2,  raftoral__engine__execution_state__number_ranges,
+  3,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

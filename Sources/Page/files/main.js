@@ -1,0 +1,168 @@
+// The frame around the views: navigation, the verdict in the tab, and keys.
+import { Code, setToken, token } from "./api.js";
+import { batches } from "./batches.js";
+import { cluster } from "./cluster.js";
+import { closeDialog, drawDialog, showDialog } from "./dialog.js";
+import { find, h, render } from "./dom.js";
+import { count, int, setClock, words } from "./format.js";
+import { overview } from "./overview.js";
+import { button, empty, facts, link, muted, notes, verdict, when } from "./parts.js";
+import { queues } from "./queues.js";
+import { run } from "./run.js";
+import { schedules } from "./schedules.js";
+import { signIn } from "./sign-in.js";
+import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
+import { workflows } from "./workflows.js";
+
+/** @type {Map<string, View>} */
+const VIEWS = new Map(Object.entries({ overview, workflows, run, queues, schedules, batches, cluster }));
+const TABS = {
+  overview: "Overview", workflows: "Workflows", queues: "Queues", schedules: "Schedules", batches: "Batch jobs", cluster: "Cluster",
+};
+
+/** @type {Visit | undefined} */
+let watch;
+let visit = new Visit();
+/** @type {() => Child} */
+let content = () => null;
+let lastKey = "";
+
+function watchVerdict() {
+  watch?.controller.abort();
+  shared.overview = undefined;
+  const own = new Visit(true);
+  watch = own;
+  own.poll(async () => {
+    const wasDown = isDown();
+    shared.overview = await own.call("GetOverview", {}, 15);
+    setClock(shared.overview.nowMilliseconds);
+    if (wasDown && !isDown()) refresh();
+  });
+}
+
+function navigate(isNewCaller = false) {
+  const { view, parameters, namespace } = route();
+  const given = parameters.get("token");
+  if (given !== null) {
+    setToken(given);
+    parameters.delete("token");
+    history.replaceState(null, "", href(view, Object.fromEntries(parameters)));
+  }
+  if (isNewCaller || given !== null || watch?.namespace !== namespace) watchVerdict();
+  visit.controller.abort();
+  visit = new Visit();
+  content = VIEWS.get(view)?.(visit) ?? (() => empty("There is no such view", link(href("overview"), "Go to the overview")));
+  closeDialog();
+  draw();
+}
+
+/** @param {string} text */
+function useToken(text) {
+  setToken(text);
+  navigate(true);
+}
+
+function header() {
+  const { view, namespace } = route();
+  const { namespaces, stuckCount, cluster: report, role } = shared.overview ?? {};
+  const current = view === "run" ? "workflows" : view;
+  /** @type {Record<string, Child>} */
+  const badges = {
+    overview: int(stuckCount) > 0 && h("span.badge", { title: "stuck workflows" }, count(stuckCount)),
+    cluster: report?.health && report.health !== "HEALTH_WELL" && h("span.badge", { title: report.verdict }, "!"),
+  };
+  /** @param {Event} event */
+  const onchange = ({ target }) => (location.hash = href(current, { ns: /** @type {HTMLSelectElement} */ (target).value }));
+  return h("header", h("div.bar",
+    button("Skip to the content", () => find("main").focus(), { class: "skip" }),
+    h("a.brand", { href: href("overview") }, "Raftoral"),
+    h("nav", Object.entries(TABS).map(([key, title]) =>
+      h("a", { key, href: href(key), "aria-current": key === current && "page" }, title, badges[key]))),
+    h("div.buttons",
+      h("select", { "aria-label": "Namespace", title: "Namespace", value: namespace, onchange },
+        [...new Set([...(namespaces ?? []), namespace])].map((key) => h("option", { key, value: key }, key))),
+      token() ? button(["Sign out", role && muted(` ${role}`)], () => useToken(""))
+        : role === "reader" && button("Sign in", () => showDialog(() => signIn(undefined, useToken))),
+      button("?", showKeys, { class: "keys", "aria-label": "Keys", title: "Keys" }))));
+}
+
+function body() {
+  const { view } = route();
+  const refusal = watch?.error;
+  if (refusal && [Code.unauthenticated, Code.denied, Code.notFound].includes(refusal.code)) return signIn(refusal, useToken);
+  const report = shared.overview?.cluster;
+  if (isDown() && view !== "overview" && view !== "cluster") {
+    return [verdict(report?.health, "h1", report?.verdict), notes(report),
+      h("p.muted", "This view needs a majority of the nodes, and returns with it. ", link(href("cluster"), "See the nodes"))];
+  }
+  const error = refusal ?? visit.error;
+  const shown = content();
+  const isStale = refusal && shared.overview;
+  return [
+    error && h("p.notice.failed", { role: "alert" }, error.message,
+      isStale && [" What you see is from ", when(shared.overview?.nowMilliseconds), ". Try the address of another node."]),
+    shown ? h("div.view", { class: isStale && "stale" }, shown) : !error && h("p.loading", "Loading…"),
+  ];
+}
+
+function drawTab() {
+  const { health, stuckCount } = shared.overview ?? {};
+  const alarm = watch?.error ? (shared.overview ? "No answer" : "") : isDown() ? "No majority"
+    : int(stuckCount) ? `${count(stuckCount)} stuck` : health === "HEALTH_WARNING" ? "Needs care" : "";
+  const title = [alarm, visit.title, "Raftoral"].filter(Boolean).join(" · ");
+  if (document.title !== title) document.title = title;
+  const icon = `page/icon-${alarm === "No answer" ? "down" : words(health, "HEALTH") || "well"}.svg`;
+  if (find("[rel=icon]").getAttribute("href") !== icon) find("[rel=icon]").setAttribute("href", icon);
+}
+
+function draw() {
+  const { view, namespace } = route();
+  const key = `${view} ${namespace} ${visit.parameter("id")} ${visit.parameter("run")}`;
+  render(find("#page"), [header(), h("main", { key, tabindex: -1 }, body())]);
+  drawDialog();
+  drawTab();
+}
+
+const showKeys = () => showDialog(() => h("div", h("h2", { id: "dialog-title" }, "Keys"),
+  facts({
+    "/": "Find a workflow",
+    "j, k": "Next and previous row; Enter opens it",
+    "g, then o w q s b c": "Go to the overview, workflows, queues, schedules, batch jobs, cluster",
+    Escape: "Close a dialog",
+  }), h("div.buttons", button("Close", closeDialog))));
+
+/** @param {number} step */
+function moveFocus(step) {
+  const rows = [...document.querySelectorAll("main tbody tr, .problem, .step")].filter((row) => row.querySelector("a, button"));
+  const at = rows.findIndex((row) => row.contains(document.activeElement));
+  /** @type {HTMLElement | null | undefined} */ (rows[Math.max(0, at + step)]?.querySelector("a, button"))?.focus();
+}
+
+addEventListener("keydown", (event) => {
+  const { key, target } = event;
+  const isTyping = target instanceof Element && target.closest("input:not([type=checkbox]), textarea, select, dialog");
+  if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+  const view = lastKey === "g" && Object.keys(TABS).find((name) => name[0] === key);
+  lastKey = key;
+  if (view) location.hash = href(view);
+  else if (key === "j" || key === "k") moveFocus(key === "j" ? 1 : -1);
+  else if (key === "?") showKeys();
+  else if (key === "/") {
+    if (route().view !== "workflows") {
+      history.pushState(null, "", href("workflows"));
+      navigate();
+    }
+    find("[type=search]")?.focus();
+  } else return;
+  event.preventDefault();
+});
+addEventListener("hashchange", () => {
+  navigate();
+  scrollTo(0, 0);
+  if (document.activeElement === document.body) find("main").focus({ preventScroll: true });
+});
+document.addEventListener("visibilitychange", () => document.hidden || refresh());
+// Ages advance.
+setInterval(() => document.hidden || draw(), 1000);
+shared.draw = draw;
+navigate();

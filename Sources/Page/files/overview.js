@@ -1,0 +1,101 @@
+// Is all well, and what is stuck? All of it comes from one call.
+import { start } from "./actions.js";
+import { FUNCTION_QUEUE } from "./api.js";
+import { bulk } from "./bulk.js";
+import { actionButton, command } from "./dialog.js";
+import { h } from "./dom.js";
+import { clip, count, int, plural, quote, words } from "./format.js";
+import { copyable, countLink, dotted, empty, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
+import { href, isDown, runHref, shared } from "./visit.js";
+
+/** @type {Record<string, string>} */
+const WAITS = {
+  queued: "in a queue", "workflow task": "in their code", activity: "for an activity", paused: "paused", child: "for a child",
+  timer: "for a timer", "delayed start": "for their start", signal: "for a signal",
+};
+
+/**
+ * The buttons that help with a problem.
+ * @param {Problem} problem
+ */
+export function remedies({ reason, query = "", activityType, taskQueue, cause }) {
+  if (taskQueue === FUNCTION_QUEUE || isDown()) return null;
+  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return actionButton("Retry now", () => bulk("Retry now", query, activityType));
+  if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
+  return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");
+}
+
+/** @param {Problem} problem */
+function problemRow(problem) {
+  const { count: total, query, summary = "", attempt = 0, failureMessage = "" } = problem;
+  const runs = href("workflows", { q: query });
+  const isSingle = int(total) === 1;
+  return h("li.problem", { key: query },
+    h("a.count", { href: runs, class: int(total) > 9999 && "large", "aria-label": plural(total, "stuck workflow") }, count(total)),
+    h("div",
+      h("a.summary", { href: isSingle ? runHref(problem) : runs }, summary),
+      !summary.includes(failureMessage.slice(0, 30)) && h("p.message", { title: failureMessage }, clip(failureMessage, 300)),
+      h("p", problem.remedy),
+      h("p.meta", dotted(
+        [!isSingle && "oldest: ", id(problem.workflowId, runHref(problem))],
+        problem.workflowTypes && name(problem.workflowTypes.join(", ")),
+        attempt > 1 && `attempt ${count(attempt)}`,
+        problem.buildId && ["build ", id(clip(problem.buildId, 12))],
+        problem.sinceMilliseconds && ["for ", when(problem.sinceMilliseconds, true)]))),
+    h("div.buttons", remedies(problem)));
+}
+
+/**
+ * Ended runs of the last hour, with the failed part in red.
+ * @param {TypeReport} type
+ */
+function bars({ endedCounts = [], failedCounts = [] }) {
+  const highest = Math.max(1, ...endedCounts.map(int));
+  const sum = (/** @type {Int[]} */ counts) => count(counts.map(int).reduce((all, one) => all + one, 0));
+  const label = `${sum(endedCounts)} ended in the last hour, ${sum(failedCounts)} of them failed`;
+  return h("span.bars", { role: "img", "aria-label": label, title: label }, endedCounts.map((ended, at) =>
+    h("i", { "--height": int(ended) / highest, "--failed-part": `${(100 * int(failedCounts[at])) / (int(ended) || 1)}%` })));
+}
+
+/** @param {TypeReport} type */
+function typeRow(type) {
+  const q = `WorkflowType = ${quote(type.workflowType)}`;
+  const runs = (/** @type {string} */ status) => href("workflows", { q, status });
+  const failed = href("workflows", { q: `${q} AND ExecutionStatus IN ('Failed', 'TimedOut')` });
+  return {
+    key: type.workflowType,
+    cells: [name(type.workflowType, runs("")), countLink(type.runningCount, runs("Running")),
+      countLink(type.stuckCount, runs("Stuck"), "stuck"), countLink(type.completedCount, runs("Completed")),
+      countLink(type.failedCount, failed, "failed"), bars(type)],
+  };
+}
+
+const firstSteps = () => empty("No workflows yet",
+  h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${location.host}`),
+  h("p", "Or try a workflow that comes with the program:"),
+  copyable(command("raftoral workflow start", { type: "fibonacci", input: '{"n":10}' })),
+  actionButton("Start a workflow", () => start(), "primary"));
+
+/** @type {View} */
+export const overview = () => () => {
+  if (!shared.overview) return null;
+  const { cluster, problems, waiting, types, stuckCount, stateMilliseconds, ...rest } = shared.overview;
+  const isAboutCluster = isDown() || (!int(stuckCount) && cluster?.health !== "HEALTH_WELL");
+  const [first, second] = isAboutCluster ? [cluster?.verdict, rest.verdict] : [rest.verdict, cluster?.verdict];
+  return [
+    verdict(rest.health, "h1", first),
+    h("p.lead",
+      isAboutCluster ? [stateMilliseconds && ["As of ", when(stateMilliseconds), ": "], second] : link(href("cluster"), second),
+      cluster?.backupMilliseconds && [" Backup ", when(cluster.backupMilliseconds), "."],
+      rest.learnsAboutWorkers && " The leader is new, and still learns which queues have workers."),
+    notes(cluster),
+    problems && h("ul.problems", { steady: true }, problems.map(problemRow)),
+    Boolean(rest.omittedProblemCount) &&
+      h("p", link(href("workflows", { status: "Stuck" }), `${plural(rest.omittedProblemCount, "further problem")}`)),
+    waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
+      link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
+    types ? table("types", ["Type.main", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
+      types.map(typeRow)) : !isDown() && firstSteps(),
+    Boolean(rest.omittedTypeCount) && h("p.muted", `and ${plural(rest.omittedTypeCount, "further type")}`),
+  ];
+};

@@ -1,0 +1,185 @@
+// Turns the events of a history into steps: one for each activity, timer, child or message.
+import { duration, moment, span, words } from "./format.js";
+import { fieldsText, payloadValue } from "./payloads.js";
+
+/** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/Engine/SwiftRuns/FunctionEvents.swift). */
+const SWIFT_TIMER = /^(within\/)?\d+-\d+\/(.+)$/s;
+/** @type {Record<string, Tone>} */
+const ENDS = {
+  COMPLETED: "done", FIRED: "done", SIGNALED: "done", CONTINUED_AS_NEW: "done", FAILED: "failed", TIMED_OUT: "failed",
+  CANCELED: "ended", TERMINATED: "ended",
+};
+const END = new RegExp(`_(${Object.keys(ENDS).join("|")})$`);
+
+/** @param {HistoryEvent} event @returns {Attributes} */
+export function attributesOf(event) {
+  for (const key in event) if (key.endsWith("EventAttributes")) return Reflect.get(event, key);
+  return {};
+}
+
+/** @param {Attributes} marker @param {number} before the time of the event before it @returns {Partial<Step>} */
+function markerStep({ markerName = "", details = {}, failure }, before) {
+  const outcome = { result: details.result, failure, tone: /** @type {Tone} */ (failure ? "failed" : "done") };
+  if (details.place) {
+    const [kind, ...key] = markerName.split("/");
+    if (kind === "signal" || kind === "update") return { kind: `wait for ${kind}`, name: key.join("/") };
+    // Only the end of a Swift step is recorded.
+    return { ...outcome, kind: kind.replace("_", " "), name: key.join("/"), ...(kind === "step" && { start: before }),
+      attempt: Number(payloadValue(details.place.payloads?.[0])?.attempt) };
+  }
+  if (!/local_?activity/i.test(markerName)) return { ...outcome, kind: "marker", name: markerName };
+  const data = payloadValue((details.data ?? details.type)?.payloads?.[0]);
+  const type = [data?.activity_type, data?.ActivityType, data].find((value) => typeof value === "string");
+  return { ...outcome, kind: "local activity", name: type ?? markerName };
+}
+
+/**
+ * The step that an event begins.
+ * @param {string} type @param {Attributes} a @param {number} before @returns {Partial<Step> | undefined}
+ */
+function begin(type, a, before) {
+  switch (type) {
+    case "WORKFLOW_EXECUTION_STARTED":
+      return { kind: "start", name: "started", input: a.input };
+    case "ACTIVITY_TASK_SCHEDULED":
+      return { kind: "activity", tone: "open", name: a.activityType?.name, input: a.input, activityId: a.activityId,
+        queue: a.taskQueue?.name };
+    case "TIMER_STARTED": {
+      const [, isLimit, key] = SWIFT_TIMER.exec(a.timerId ?? "") ?? [];
+      const length = span(a.startToFireTimeout);
+      return { kind: "timer", tone: "open", name: isLimit ? `time limit of ${key}` : (key ?? "timer"), length, note: duration(length) };
+    }
+    case "START_CHILD_WORKFLOW_EXECUTION_INITIATED":
+      return { kind: "child", tone: "open", name: a.workflowType?.name, input: a.input, queue: a.taskQueue?.name };
+    case "SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
+      return { kind: "sent signal", tone: "open", name: a.signalName, input: a.input, execution: a.workflowExecution };
+    case "REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
+      return { kind: "sent cancel", tone: "open", name: a.workflowExecution?.workflowId, execution: a.workflowExecution };
+    case "WORKFLOW_EXECUTION_SIGNALED":
+      return { kind: "signal", tone: "message", name: a.signalName, input: a.input, caller: a.identity };
+    case "WORKFLOW_EXECUTION_UPDATE_ADMITTED":
+    case "WORKFLOW_EXECUTION_UPDATE_ACCEPTED": {
+      const { input, meta } = a.request ?? a.acceptedRequest ?? {};
+      return { kind: "update", tone: "open", name: input?.name, input: input?.args, caller: meta?.identity };
+    }
+    case "WORKFLOW_EXECUTION_CANCEL_REQUESTED":
+      return { kind: "request", tone: "message", name: "cancel", note: a.cause, caller: a.identity };
+    case "MARKER_RECORDED":
+      return markerStep(a, before);
+    case "UPSERT_WORKFLOW_SEARCH_ATTRIBUTES":
+      return { kind: "change", name: "search attributes", note: fieldsText(a.searchAttributes?.indexedFields) };
+    case "WORKFLOW_PROPERTIES_MODIFIED":
+      return { kind: "change", name: "memo", note: fieldsText(a.upsertedMemo?.fields) };
+    case "WORKFLOW_TASK_FAILED":
+    case "WORKFLOW_TASK_TIMED_OUT":
+      if (a.cause?.endsWith("RESET_WORKFLOW")) return { kind: "request", tone: "message", name: "reset", note: a.failure?.message };
+      return { kind: "task", tone: "failed", name: "workflow task", failure: a.failure, worker: a.identity,
+        note: words(a.cause, "CAUSE") || "timed out" };
+    default: {
+      const tone = type.startsWith("WORKFLOW_EXECUTION_") && ENDS[type.slice(19)];
+      if (!tone) return undefined;
+      return { kind: "end", tone, name: words(type, "EXECUTION"), result: a.result, input: a.input, failure: a.failure,
+        note: a.reason, caller: a.identity };
+    }
+  }
+}
+
+export class History {
+  constructor() {
+    /** @type {HistoryEvent[]} */
+    this.events = [];
+    /** @type {Step[]} */
+    this.steps = [];
+    /**
+     * The ids of the events that complete workflow tasks.
+     * @type {number[]}
+     */
+    this.resetPoints = [];
+    /**
+     * By the id of their first event; updates by their own id.
+     * @type {Map<string | undefined, Step>}
+     */
+    this.open = new Map();
+    /** @type {Step | undefined} */
+    this.end = undefined;
+    this.time = 0;
+  }
+
+  /** @param {HistoryEvent[]} events */
+  add(events = []) {
+    for (const event of events) {
+      const [id, before] = [Number(event.eventId), this.time];
+      const type = (event.eventType ?? "").slice("EVENT_TYPE_".length);
+      const a = attributesOf(event);
+      this.events.push(event);
+      this.time = moment(event.eventTime);
+      if (type === "WORKFLOW_TASK_COMPLETED") this.resetPoints.push(id);
+      const updateId = a.protocolInstanceId ?? (a.meta ?? a.request?.meta)?.updateId;
+      const key = updateId ? `update ${updateId}` : (a.scheduledEventId ?? a.initiatedEventId ?? a.startedEventId);
+      const known = this.open.get(key);
+      if (known) {
+        if (this.advance(known, type, a, id)) this.open.delete(key);
+        continue;
+      }
+      const begun = begin(type, a, before);
+      if (!begun) continue;
+      const summary = event.userMetadata && payloadValue(event.userMetadata.summary);
+      const name = (begun.kind === "timer" && typeof summary === "string" && summary) || begun.name || "";
+      /** @type {Step} */
+      const step = { id, kind: "", tone: "note", start: this.time, ...begun, name, taskEventId: Number(a.workflowTaskCompletedEventId) };
+      if (typeof summary === "string" && summary !== name) step.note = summary;
+      // "item-1" and "item-2" repeat one step.
+      step.pattern = `${step.kind} ${name.replace(/\d+/g, "#")}`;
+      this.steps.push(step);
+      if (step.tone === "open") this.open.set(updateId ? key : event.eventId, step);
+      else step.end = this.time;
+      if (step.kind === "end") this.close(step);
+    }
+  }
+
+  /** @param {Step} step @param {string} type @param {Attributes} a @param {number} id @returns {boolean} it has ended */
+  advance(step, type, a, id) {
+    step.execution = a.workflowExecution ?? step.execution;
+    if (type.endsWith("_STARTED")) {
+      Object.assign(step, { began: this.time, attempt: a.attempt, worker: a.identity, lastFailure: a.lastFailure });
+    }
+    const word = type.startsWith("EXTERNAL_") ? "COMPLETED" : END.exec(type)?.[1];
+    if (!word) return false;
+    step.failure = a.failure ?? a.outcome?.failure;
+    step.result = a.result ?? a.outcome?.success;
+    step.tone = step.failure ? "failed" : ENDS[word];
+    if (step.tone !== "done" && !step.failure) step.note = words(a.cause ?? word, "CAUSE");
+    step.end = this.time;
+    step.endEventId = id;
+    return true;
+  }
+
+  /** @param {Step} end */
+  close(end) {
+    this.end = end;
+    for (const step of this.open.values()) Object.assign(step, { tone: "ended", end: this.time, note: "open when the run ended" });
+    this.open.clear();
+  }
+}
+
+const PERIOD_MAX = 6;
+const REPEAT_COUNT_MIN = 4;
+
+/**
+ * Joins steps that repeat, alone or in a cycle such as "poll, timer".
+ * @param {Step[]} steps @returns {Fold[]}
+ */
+export function fold(steps) {
+  const folds = [];
+  for (let first = 0; first < steps.length;) {
+    let [period, length] = [1, 1];
+    for (let tried = 1; tried <= PERIOD_MAX && length === 1; tried++) {
+      let end = first + tried;
+      while (end < steps.length && steps[end].pattern === steps[end - tried].pattern) end++;
+      if (end - first >= tried * REPEAT_COUNT_MIN) [period, length] = [tried, end - first];
+    }
+    folds.push({ period, steps: steps.slice(first, first + length) });
+    first += length;
+  }
+  return folds;
+}

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Shell files pass shellcheck, Python passes ruff, and Python outside of Tests is checked for types (pyproject.toml).
+# The JavaScript of the page passes eslint, and tsc checks its JSDoc types (scripts/page).
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/deps.sh shellcheck
+scripts/deps.sh shellcheck eslint node-typescript
 tools=$(dirname "$(scripts/venv.sh)")
 
 # What is new and not yet added counts, too.
@@ -12,3 +13,6 @@ mapfile -t typed < <(files '*.py' ':!Tests')
 shellcheck "${shell[@]}"
 "$tools/ruff" check --quiet .
 "$tools/mypy" --no-error-summary "${typed[@]}"
+# Another Node.js than Debian's does not look for Debian's modules by itself.
+NODE_PATH=/usr/share/nodejs /usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --format unix Sources/Page/files
+/usr/bin/tsc --project scripts/page

@@ -27,7 +27,7 @@ extension Temporal.Payload {
     package init(text: String, type: String) { self.init(json: Self.quoted(text), type: type) }
 
     /// The first ones, as far as they fit into the value of a search attribute.
-    fileprivate init(keywords: [String]) {
+    init(keywords: [String]) {
         var json = [UInt8(ascii: "[")]
         for keyword in keywords {
             let element = (json.count > 1 ? [UInt8(ascii: ",")] : []) + Self.quoted(keyword)

@@ -76,11 +76,16 @@ extension NodeError: CustomStringConvertible {
             Cannot serve operators: \(error)
               • Choose another --admin-address, or leave it out.
             """
+        case .cannotSecure(let reason) where !reason.hasPrefix("TLS: "):
+            """
+            Cannot use the files of TLS or access: \(reason).
+              • docs/operating/security.md describes the files. 'raftoral token create' prints a line for the access file.
+            """
         case .cannotSecure(let reason):
             """
             Cannot use the files of TLS or access: \(reason).
               • 'openssl x509 -in FILE -noout -text' shows what a certificate says, until when it holds and for whom.
-              • 'make certs' of the source makes a CA and certificates for trying TLS out.
+              • docs/operating/deploying.md has the commands that make a CA and certificates.
             """
         case .nothingToDo:
             """

@@ -10,6 +10,10 @@ public struct ClientSecurityFiles: Sendable, Equatable {
     public var key: String?
     /// Its first line is a bearer token.
     public var token: String?
+    /// The name that the certificates of nodes must have. Nil: the host that is called.
+    package var serverName: String?
+    /// Texts that stand for the files of these names.
+    package var contents: [String: String] = [:]
 
     public init() {}
 
@@ -23,25 +27,29 @@ public struct ClientSecurityFiles: Sendable, Equatable {
                 throw SecurityFailure(description: "--tls-cert \(certificate) needs its --tls-key")
             }
             let credentials = try SecurityFiles.credentials(
-                certificate: certificate, key: certificate == nil ? nil : key, trusted: trusted, environment.disk)
+                certificate: certificate, key: certificate == nil ? nil : key, trusted: trusted, environment.disk,
+                contents: contents)
             do throws(TLSFailure) {
-                environment.network = try TLSNetwork(
+                let network = try TLSNetwork(
                     over: environment.network, clock: environment.clock, limits: WireLimits(),
                     settings: TLSSettings(client: credentials))
+                network.serverName = serverName
+                environment.network = network
             } catch {
                 throw SecurityFailure(description: "TLS: \(error)")
             }
         }
-        if let token {
+        if let token, contents[token] == nil {
             guard let first = try SecurityFiles.text(token, environment.disk).lines.first else {
                 throw SecurityFailure(description: "\(token) holds no token")
             }
             environment.credentials.append(("authorization", try Self.bearer(first, from: token)))
-        } else if let environmentToken {
+        } else if let given = token.flatMap({ contents[$0] }) ?? environmentToken {
             // As `$(cat FILE)` of a file with a byte-order mark gives it.
-            let text = environmentToken.replacing("\u{FEFF}", with: "")[...].trimmingSpaces
+            let text = given.replacing("\u{FEFF}", with: "")[...].trimmingSpaces
             if !text.isEmpty {
-                environment.credentials.append(("authorization", try Self.bearer(text, from: "RAFTORAL_TOKEN")))
+                environment.credentials.append(
+                    ("authorization", try Self.bearer(text, from: token ?? "RAFTORAL_TOKEN")))
             }
         }
         return environment

@@ -122,10 +122,12 @@ extension SecurityFiles {
 
     /// Of PEM files. The trusted CAs are those of the system when no file of them is given.
     static func credentials(
-        certificate: String?, key: String?, trusted: String?, _ disk: any Disk
+        certificate: String?, key: String?, trusted: String?, _ disk: any Disk, contents: [String: String] = [:]
     ) throws(SecurityFailure) -> TLSCredentials {
         func pem(_ path: String?) throws(SecurityFailure) -> [UInt8] {
-            try path.map { path throws(SecurityFailure) in SavedText.pem(try read(path, disk)) } ?? []
+            guard let path else { return [] }
+            if let text = contents[path] { return SavedText.pem(Array(text.utf8)) }
+            return SavedText.pem(try read(path, disk))
         }
         var credentials = TLSCredentials(
             certificates: try pem(certificate), privateKey: try pem(key), trusted: try pem(trusted))

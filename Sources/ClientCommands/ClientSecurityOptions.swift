@@ -18,6 +18,13 @@ package struct TLSOptions: ParsableArguments {
     package init() {}
 }
 
+/// A variable of Temporal's environment configuration that holds a token or PEM text, in the place of a file.
+package enum VariableFile {
+    package static func path(_ variable: String) -> String { "$" + variable }
+
+    package static func isOne(_ path: String) -> Bool { path.hasPrefix("$TEMPORAL_") }
+}
+
 /// How a client command proves who it is, and which CAs it trusts.
 struct ClientSecurityOptions: ParsableArguments {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
@@ -25,20 +32,27 @@ struct ClientSecurityOptions: ParsableArguments {
 
     @OptionGroup var own: TLSOptions
 
+    @Option(help: "The name that the certificates of nodes must have. Turns TLS on. Default: the host that is called.")
+    var tlsServerName: String?
+
     @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.")
     var tokenFile: String?
 
-    var isTLS: Bool { tls || own.tlsCA != nil || own.tlsCert != nil }
+    var isTLS: Bool { tls || own.tlsCA != nil || own.tlsCert != nil || tlsServerName != nil }
 
     /// `environment` with TLS and the credentials.
     func applied(to environment: Environment) throws(SecurityFailure) -> Environment {
         var files = ClientSecurityFiles()
-        files.isTLS = tls
+        files.isTLS = isTLS
+        files.serverName = tlsServerName
         files.trusted = own.tlsCA
         files.certificate = own.tlsCert
         files.key = own.tlsKey
         files.token = tokenFile
-        return try files.applied(
-            to: environment, environmentToken: ProcessInfo.processInfo.environment["RAFTORAL_TOKEN"])
+        let variables = ProcessInfo.processInfo.environment
+        for case let path? in [own.tlsCA, own.tlsCert, own.tlsKey, tokenFile] where VariableFile.isOne(path) {
+            files.contents[path] = variables[String(path.dropFirst())]
+        }
+        return try files.applied(to: environment, environmentToken: variables["RAFTORAL_TOKEN"])
     }
 }

@@ -45,6 +45,9 @@ public final class TLSNetwork: Network {
     /// An incoming connection that came to nothing, and why. A peer can cause many of these.
     public var onRefused: (HostPort, String) -> Void = { _, _ in }
 
+    /// The name that the certificates of servers must have. Nil: the host that is called.
+    package var serverName: String?
+
     public init(
         over inner: any Network, clock: any Clock, limits: WireLimits, settings: TLSSettings,
         metrics: MetricsRegistry = MetricsRegistry()
@@ -168,8 +171,8 @@ public final class TLSNetwork: Network {
         _ completion: @escaping (Result<any Connection, NetworkError>) -> Void
     ) {
         let connection = TLSConnection(
-            transport, context: client, host: names[address] ?? address.host, asPeer: isPeer, clock: clock,
-            timeout: timeout
+            transport, context: client, host: serverName ?? names[address] ?? address.host, asPeer: isPeer,
+            clock: clock, timeout: timeout
         ) { result in completion(result.map { $0 as any Connection }) }
         guard connection != nil else {
             transport.close()

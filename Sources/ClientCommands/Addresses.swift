@@ -8,6 +8,9 @@ extension HostPort {
         return address
     }
 
+    /// Where a caller on the same machine reaches a node that listens at this address.
+    var fromThisMachine: HostPort { HostPort(host: ["0.0.0.0": "127.0.0.1", "::": "::1"][host] ?? host, port: port) }
+
     private static func fault(in text: String) -> String {
         if text.contains("://") { return "write HOST:PORT, without '\(text.prefix { $0 != "/" })//'" }
         if text.contains(where: { $0.isWhitespace || $0 == "/" }) {

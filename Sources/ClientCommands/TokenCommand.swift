@@ -1,0 +1,70 @@
+import ArgumentParser
+import Glibc
+import RaftoralAccess
+import RaftoralTransport
+
+/// `raftoral token …`
+package struct TokenCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "token", abstract: "Make tokens for callers.", subcommands: [Create.self])
+
+    package init() {}
+
+    struct Create: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print a new token, and its line for the access file.",
+            discussion: "It calls no node. The token works once the line is in the --access-file of the nodes.")
+
+        @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
+        @Option(help: "reader, operator, worker or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
+        var role = ["reader"]
+        @Option(help: "A new file for the token, which only you can read. Then only the line is printed.")
+        var save: String?
+        @Option(help: "table or json.") var output = OutputFormat.table
+
+        func validate() throws {
+            for word in [name] + role
+            where word.isEmpty || word != word.escapingControls()
+                || word.contains(where: { $0.isWhitespace || $0 == "#" })
+            {
+                throw ValidationError("A name or role is one word without #, not '\(word.escapingControls())'.")
+            }
+            do throws(AccessPolicy.Malformed) {
+                _ = try AccessPolicy(parsing: line(for: ""))
+            } catch {
+                throw ValidationError("--role: \(error.reason).")
+            }
+        }
+
+        func run() throws {
+            // The default generator is cryptographically secure: getrandom(2).
+            let token = Self.hexadecimal((0..<32).map { _ in UInt8.random(in: .min ... .max) })
+            let line = line(for: token)
+            if let save {
+                try write(token, to: save)
+                return Console.answer(output, ["file": save, "line": line], line)
+            }
+            guard output == .table else { return Console.json(["token": token, "line": line]) }
+            Console.out("The token, for RAFTORAL_TOKEN or TEMPORAL_API_KEY. It is stored nowhere:\n\(token)\n")
+            Console.out("Its line, for the access file of every node:\n\(line)")
+        }
+
+        private func line(for token: String) -> String {
+            "token \(name) sha256:\(Self.hexadecimal(Digest.sha256(Array(token.utf8)))) \(role.joined(separator: " "))"
+        }
+
+        private func write(_ token: String, to path: String) throws(ExitCode) {
+            let bytes = Array((token + "\n").utf8)
+            let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+            defer { if descriptor >= 0 { close(descriptor) } }
+            if descriptor >= 0, Glibc.write(descriptor, bytes, bytes.count) == bytes.count { return }
+            Console.fail("cannot write \(path): \(String(cString: strerror(errno)))\n  • --save takes a new file.")
+            if descriptor >= 0 { unlink(path) }
+            throw ExitCode(ClientExit.failed.rawValue)
+        }
+
+        private static func hexadecimal(_ bytes: [UInt8]) -> String {
+            bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        }
+    }
+}

@@ -1,0 +1,51 @@
+import ArgumentParser
+import RaftoralBase
+import RaftoralMessages
+
+package struct UICommand: ClientCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "ui", abstract: "Print the address of a node's web page.",
+        discussion: """
+            With a token, the address contains it: whoever gets the address has your roles. Of several nodes it names the \
+            first that answers.
+            """)
+    @OptionGroup package var options: ClientOptions
+
+    package init() {}
+
+    package func run(_ client: ClusterClient) async throws(ClientFailure) {
+        var url = "\(options.security.isTLS ? "https" : "http")://\(try await node(client).fromThisMachine)/"
+        if let header = client.environment.credentials.first(where: { $0.name == "authorization" }) {
+            // Browsers do not send the fragment, so it reaches no log.
+            url += "#token=" + Self.percentEncoded(header.value.trimmingPrefix("Bearer "))
+        }
+        Console.answer(options.output, ["url": url], url)
+    }
+
+    private func node(_ client: ClusterClient) async throws(ClientFailure) -> HostPort {
+        let addresses = options.address.addresses
+        if addresses.count == 1 { return addresses[0] }
+        var failure = ClientFailure("no address is given")
+        for address in addresses {
+            do throws(ClientFailure) {
+                _ = try await client.call(
+                    ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, at: address,
+                    timeout: min(2, options.timeout))
+            } catch {
+                failure = error
+                // A refusal is an answer, too: the page asks for a token.
+                if error.exit == .unavailable { continue }
+            }
+            return address
+        }
+        throw failure
+    }
+
+    /// All but the unreserved characters of RFC 3986, section 2.3.
+    private static func percentEncoded(_ token: Substring) -> String {
+        token.map { letter in
+            letter.isLetter || letter.isNumber || "-._~".contains(letter)
+                ? String(letter) : letter.utf8.map { "%" + String($0, radix: 16, uppercase: true) }.joined()
+        }.joined()
+    }
+}

@@ -35,7 +35,7 @@ let imports: KeyValuePairs = [
     "ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
-        "Storage Messages Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
+        "Storage Messages Access Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages ClusterClient Cluster Model Runtime Engine Node Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",

@@ -18,6 +18,8 @@ package struct ClientOptions: ParsableArguments {
     @Option(help: "table or json.")
     package var output: OutputFormat = .table
 
+    @OptionGroup var file: ConfigOption
+
     @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
 
     @Option(

@@ -28,6 +28,13 @@ package enum CommandSuggestion {
         return "'\(number)' was taken for an option. Write --option=\(number), or end the options: … -- \(number)"
     }
 
+    /// The name of which `word` is most likely a misspelling.
+    package static func nearest(to word: String, among names: [String]) -> String? {
+        guard word.count <= 64 else { return nil }
+        let near = names.filter { distance($0, word) <= min(2, word.count / 3) || $0.sorted() == word.sorted() }
+        return near.min { distance($0, word) < distance($1, word) }
+    }
+
     private static func name(_ command: any ParsableCommand.Type) -> String { command._commandName }
 
     /// Letters to add, drop or change (Levenshtein).

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FoundationEssentials
 import Raftoral
 import RaftoralBase
 import RaftoralClientCommands
@@ -7,26 +8,47 @@ import RaftoralClientCommands
 struct RaftoralCommand: ParsableCommand {
     static func main() {
         StandardDescriptors.open()
+        let arguments: [String]
         do throws(ProgramArguments.Malformed) {
-            let arguments = Array(try ProgramArguments.read().dropFirst())
-            if let complaint = CommandSuggestion.complaint(about: arguments, of: self) {
-                exit(withError: ValidationError(complaint))
-            }
-            run(arguments)
+            arguments = Array(try ProgramArguments.read().dropFirst())
         } catch {
             exit(withError: ValidationError(error.description))
         }
+        do throws(SettingsFailure) {
+            run(try Invocation(arguments, environment: ProcessInfo.processInfo.environment, root: self))
+        } catch {
+            Console.error("Error: \(error.text)")
+            exit(withError: ExitCode.validationFailure)
+        }
     }
 
-    private static func run(_ arguments: [String]) {
+    private static func run(_ invocation: Invocation) {
+        if let complaint = CommandSuggestion.complaint(about: invocation.given, of: self) {
+            exit(withError: ValidationError(complaint))
+        }
+        for text in invocation.warnings.map({ $0.escapingControls() }) {
+            Console.error(invocation.logFormat == .json ? LogFormat.json.line(.warning, text) : "! \(text)")
+        }
         do {
-            var command = try parseAsRoot(arguments)
-            do { try command.run() } catch { exit(withError: error) }
+            var command = try parseAsRoot(invocation.arguments)
+            do { try command.run() } catch { fail(error, invocation) }
         } catch {
-            guard let hint = CommandSuggestion.hint(for: arguments, of: self) else { exit(withError: error) }
-            Console.error("\(fullMessage(for: error))\n  • \(hint)")
+            let hint = CommandSuggestion.hint(for: invocation.arguments, of: self)
+            let isMistake = exitCode(for: error) == .validationFailure
+            let hints = hint.map { [$0] } ?? (isMistake ? invocation.sources(about: message(for: error)) : [])
+            guard !hints.isEmpty else { exit(withError: error) }
+            Console.error(([fullMessage(for: error)] + hints).joined(separator: "\n  • "))
             exit(withError: exitCode(for: error))
         }
+    }
+
+    /// The command has said why. A forgotten setting may have given it the wrong node, namespace or token.
+    private static func fail(_ error: any Error, _ invocation: Invocation) -> Never {
+        let code = ClientExit(rawValue: exitCode(for: error).rawValue)
+        if [.notFound, .unavailable, .notAllowed].contains(code), invocation.logFormat == .text {
+            for line in invocation.sources(about: "") { Console.error("  • \(line)") }
+        }
+        exit(withError: error)
     }
 
     static let configuration = CommandConfiguration(
@@ -47,12 +69,16 @@ struct RaftoralCommand: ParsableCommand {
               -p, --peers A,B           join the cluster of these nodes
               -n, --node-id N           the node's id, instead of an assigned one
               --data-dir PATH           where the node keeps its data
+              --config FILE             a file with a line NAME = VALUE for each flag
+
+            The environment sets flags, too: RAFTORAL_DATA_DIR is --data-dir.
             """,
         version: Version.text,
         subcommands: [
             ServeCommand.self, WorkflowCommand.self, ScheduleCommand.self, BatchCommand.self, QueueCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
-            BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self,
+            BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
+            UICommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
 }

@@ -12,6 +12,11 @@ struct ResourceOptions: ParsableArguments {
     @Option(help: "The least retention that a namespace may be given, from 1s.", transform: TimeSpan.argument)
     var minRetention = TimeSpan(seconds: Int64(WorkflowLimits().retentionMillisecondsMin / 1000))
 
+    @OptionGroup var file: ConfigOption
+
+    /// The same as flags, for a node in another process.
+    var flags: [String] { ["--memory=\(memory.byteCount)", "--min-retention=\(minRetention.seconds)s"] }
+
     func apply(to limits: inout Limits) {
         limits.fit(memoryByteCount: memory.byteCount)
         limits.workflow.retentionMillisecondsMin = Int(minRetention.seconds) * 1000

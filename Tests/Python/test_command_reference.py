@@ -44,7 +44,7 @@ def test_the_page_has_each_flag_of_each_command(processes):
     assert headings == set(re.findall(r"^##+ (raftoral .*)$", PAGE, re.MULTILINE))
     for command, flags in found.items():
         shown = documented(" ".join(("raftoral", *command)))
-        if "--output" in flags:
+        if "--token-file" in flags:
             shown = documented(COMMON) | shown
         # Every command has these two. Only a start of a workflow has a --version with a default.
         expected = {flag: default for flag, default in flags.items() if flag not in ("-h", "--help", "--version") or default}

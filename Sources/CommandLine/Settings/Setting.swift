@@ -1,0 +1,39 @@
+import RaftoralClientCommands
+
+/// The value of a flag, from the environment or from the configuration file.
+struct Setting {
+    /// The commands for which a setting holds.
+    enum Scope: String, CaseIterable {
+        /// A node, and the commands that work on the files of a stopped one.
+        case serve
+        case dev
+        case client
+    }
+
+    /// The long name of the flag, without dashes before it.
+    var name: String
+    /// Several for a list. None if the flag is not needed, because the command reads the value by itself.
+    var values: [String]
+    /// Nil: every command that has the flag.
+    var scope: Scope?
+    /// For messages: `RAFTORAL_PEERS`, or `node.conf, line 3`.
+    var source: String
+
+    /// `DATA_DIR`, `data_dir` and `data-dir` are one name.
+    static func name(_ text: some StringProtocol) -> String { text.lowercased().replacing("_", with: "-") }
+
+    static func isTrue(_ text: String, from source: String) throws(SettingsFailure) -> Bool {
+        switch text.lowercased() {
+        case "true", "yes", "on", "1": return true
+        case "false", "no", "off", "0": return false
+        default: throw SettingsFailure("\(source): write true or false, not '\(text)'.")
+        }
+    }
+}
+
+/// Names the source of the wrong setting.
+struct SettingsFailure: Error {
+    let text: String
+
+    init(_ text: String) { self.text = text.escapingControls() }
+}

@@ -1,0 +1,112 @@
+import RaftoralAccess
+import RaftoralBase
+import RaftoralReactor
+
+/// A configuration file: lines of `NAME = VALUE`, below `[serve]`, `[dev]`, `[client]` or no heading.
+enum SettingsFile {
+    static func read(_ path: String, namedBy source: String) throws(SettingsFailure) -> [Setting] {
+        let text: String
+        do {
+            let bytes = try FileDisk().contents(of: path, byteCountMax: SecurityFiles.fileByteCountMax)
+            text = try SavedText(decoding: bytes).text
+        } catch let error as SavedText.Malformed {
+            throw SettingsFailure("\(path): \(error).")
+        } catch {
+            throw SettingsFailure("\(source): \(error).")
+        }
+        return try settings(in: text, of: path)
+    }
+
+    private static func settings(in text: String, of path: String) throws(SettingsFailure) -> [Setting] {
+        var settings: [Setting] = []
+        var sources: [Setting.Scope?: [String: String]] = [:]
+        var scope: Setting.Scope?
+        for (index, whole) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
+            let (line, source) = (whole.trimmed, "\(path), line \(index + 1)")
+            guard let first = line.first, first != "#" else { continue }
+            if first == "[" {
+                scope = try heading(line, source)
+                continue
+            }
+            let word = line.prefix { $0 != "=" && $0 != ":" && !$0.isWhitespace }
+            let rest = line.dropFirst(word.count).trimmed
+            guard !word.isEmpty, rest.first == "=" || rest.first == ":" else {
+                throw SettingsFailure("\(source): write NAME = VALUE, such as memory = 2GiB or in-memory = true.")
+            }
+            let name = Setting.name(word.trimmingPrefix("--").trimmingPrefix("RAFTORAL_"))
+            if let earlier = sources[scope, default: [:]].updateValue(source, forKey: name) {
+                throw SettingsFailure("\(source): '\(name)' is set already, by \(earlier). Remove one of them.")
+            }
+            let values = try values(in: rest.dropFirst().trimmed, source)
+            settings.append(Setting(name: name, values: values, scope: scope, source: source))
+        }
+        return settings
+    }
+
+    private static func heading(_ line: Substring, _ source: String) throws(SettingsFailure) -> Setting.Scope {
+        let text = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }.lowercased()
+        guard let scope = Setting.Scope.allCases.first(where: { text == "[\($0.rawValue)]" }) else {
+            throw SettingsFailure("\(source): the headings are [serve], [dev] and [client].")
+        }
+        return scope
+    }
+
+    /// `text`, `"text"`, `'text'` or `[text, "text"]`, and perhaps a comment.
+    private static func values(in text: Substring, _ source: String) throws(SettingsFailure) -> [String] {
+        var rest = text
+        var values: [String] = []
+        // A bracket also begins an IPv6 address, which has its port behind it.
+        let inside = rest.prefix { $0 != "]" }
+        let isAddress = rest[inside.endIndex...].hasPrefix("]:") && !inside.contains(where: "\"'".contains)
+        if rest.first == "[", !isAddress {
+            repeat {
+                rest = rest.dropFirst().trimmed
+                if rest.first == "]" { break }
+                guard !rest.isEmpty else { break }
+                values.append(try value(&rest, endingAt: ",]", source))
+            } while rest.first == ","
+            guard rest.first == "]" else { throw SettingsFailure("\(source): write the list on one line: [a, b].") }
+            rest = rest.dropFirst().trimmed
+        } else {
+            values = [try value(&rest, endingAt: "", source)]
+        }
+        guard rest.isEmpty || rest.first == "#" else {
+            throw SettingsFailure("\(source): only a comment may follow the value, and it begins with #.")
+        }
+        guard !values.isEmpty, !values.contains("") else {
+            throw SettingsFailure("\(source): the value is missing. Write one, or remove the line.")
+        }
+        return values
+    }
+
+    private static func value(
+        _ rest: inout Substring, endingAt ends: String, _ source: String
+    ) throws(SettingsFailure) -> String {
+        guard let first = rest.first, first != "#" else { return "" }
+        guard !"“”„‘’«".contains(first) else {
+            throw SettingsFailure("\(source): \(first) is a typographic quote. Write \" instead, or no quotes.")
+        }
+        if first == "\"" || first == "'" {
+            guard let end = rest.dropFirst().firstIndex(of: first) else {
+                throw SettingsFailure("\(source): the closing \(first) is missing.")
+            }
+            defer { rest = rest[end...].dropFirst().trimmed }
+            return String(rest[..<end].dropFirst())
+        }
+        let end = rest.indices.first { index in
+            ends.contains(rest[index]) || rest[index] == "#" && rest[..<index].last?.isWhitespace == true
+        }
+        defer { rest = rest[(end ?? rest.endIndex)...] }
+        return String(rest[..<(end ?? rest.endIndex)].trimmed)
+    }
+}
+
+extension Substring {
+    /// Without the blanks around it, and without the byte-order marks that joined files have within.
+    var trimmed: Substring {
+        func isBlank(_ letter: Character) -> Bool { letter.isWhitespace || letter == "\u{FEFF}" }
+        var text = drop(while: isBlank)
+        while text.last.map(isBlank) == true { text.removeLast() }
+        return text
+    }
+}

@@ -3,6 +3,7 @@ import FoundationEssentials
 import Logging
 import Raftoral
 import RaftoralBase
+import RaftoralClientCommands
 import RaftoralCluster
 
 struct DevCommand: ParsableCommand {
@@ -40,6 +41,9 @@ struct DevOptions: ParsableArguments {
     @Option(name: .shortAndLong, help: "Only the port of --address; 0 takes a free one.")
     var port: UInt16?
 
+    @Option(help: "The number of nodes, up to 5. Several are processes at consecutive ports, which you may kill.")
+    var nodes = 1
+
     @Option(help: "A folder for the data, with which a later start continues. Default: everything is in memory.")
     var dataDir: String?
 
@@ -74,9 +78,28 @@ struct DevOptions: ParsableArguments {
     @Argument(parsing: .allUnrecognized, help: .private)
     var others: [String] = []
 
-    func validate() throws { _ = try (settings(), IneffectiveFlags.notes(for: others)) }
+    func validate() throws { _ = try (settings(), IneffectiveFlags.notes(for: others), addresses()) }
 
-    func run() throws { try ServerProcess.run(try settings()) }
+    func run() throws {
+        guard nodes > 1 else { return try ServerProcess.run(try settings()) }
+        let logging = ["--log-level=\(try level().rawValue)", "--log-format=\(try settings().logFormat.rawValue)"]
+        try LocalCluster.run(addresses: try addresses(), folder: folder, flags: resources.flags + logging)
+    }
+
+    private func addresses() throws -> [HostPort] {
+        guard (1...5).contains(nodes) else { throw ValidationError("--nodes is from 1 to 5.") }
+        let first = try listenAddress()
+        guard nodes > 1 else { return [first] }
+        guard namespace.isEmpty, searchAttribute.isEmpty, adminAddress == nil, metricsPort == nil, !headless else {
+            throw ValidationError(
+                "--namespace, --search-attribute, --admin-address, --metrics-port and --headless are for one node: "
+                    + "leave them out, or --nodes.")
+        }
+        guard (1...65_536 - nodes).contains(Int(first.port)) else {
+            throw ValidationError("With --nodes \(nodes), the port is from 1 to \(65_536 - nodes).")
+        }
+        return (0..<UInt16(nodes)).map { HostPort(host: first.host, port: first.port + $0) }
+    }
 
     private func settings() throws -> ServerSettings {
         if address != nil, ip != nil || port != nil { throw ValidationError("Give --address, or --ip and --port.") }

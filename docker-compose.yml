@@ -20,7 +20,8 @@ services:
     <<: *node
     hostname: node1
     command: ["--address", "0.0.0.0:5001", "--data-dir", "/data", "--bootstrap"]
-    ports: ["5001:5001"]
+    # These nodes have no TLS and no access file, so only this machine may reach them.
+    ports: ["127.0.0.1:5001:5001"]
     volumes: ["node1:/data"]
   node2:
     <<: *node

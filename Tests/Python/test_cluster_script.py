@@ -31,6 +31,7 @@ def test_start_failover_stop(program, tmp_path):
         assert code == 0, out + err
         assert "✓ 3 nodes are one cluster\n" in out and '{"result":832040}\n' in out
         assert out.count("voter") == 6
+        assert out.endswith(f" http://127.0.0.1:{first}/\n")
         code, _, err = script("start", 3, first)
         assert code == 1 and "a cluster runs already" in err
         code, out, err = target("failover")

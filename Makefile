@@ -24,7 +24,7 @@ SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-orders polls-temporal check format proto
-.PHONY: cluster cluster-stop failover dist certs reference clean
+.PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | sort | expand -t 26
@@ -164,6 +164,10 @@ certs: ## create a CA and certificates in .certs, to try TLS
 
 dist: deps ## build one program file that needs only the C and C++ runtime libraries
 	@scripts/dist.sh $(SWIFT_BUILD) --product raftoral
+
+packages: $(if $(PROGRAMS),,dist) ## build a Debian package and a Python wheel, in .build/packages or OUT
+	@scripts/deps.sh dpkg-dev binutils
+	@python3 -B scripts/packages.py $(or $(PROGRAMS),.build/dist)/raftoral $(or $(OUT),.build/packages)
 
 clean: ## delete all that was built
 	@rm -rf .build .venv .cluster

@@ -19,6 +19,7 @@ dist() {
     RAFTORAL=.build/dist/raftoral "$python" -m pytest -q Tests/Python/test_flags.py Tests/Python/test_observability.py \
         Tests/Python/test_security.py
 }
+packages() { make packages && scripts/try-packages.sh; }
 cluster() { make cluster && make failover && make cluster-stop; }
 versions() { make versions; }
 examples() { scripts/old-examples.sh; }
@@ -36,7 +37,7 @@ benchmarks() {
         make bench-growth SCALE=0.01
 }
 
-all=(dist cluster versions examples simulate kills churn temporal address thread benchmarks)
+all=(dist packages cluster versions examples simulate kills churn temporal address thread benchmarks)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -31,8 +31,8 @@ bin=$PWD/.build/test/debug
 
 # Before parts run beside each other: apt and SwiftPM each allow one writer.
 packages() {
-    # Machines in network namespaces, with links that can be cut; the official client of Go.
-    scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev &&
+    # Machines in network namespaces, with links that can be cut; the official client of Go; `make packages`.
+    scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev dpkg-dev binutils &&
         RAFTORAL_OPTIMIZE=1 swift package --scratch-path .build/test resolve
 }
 

@@ -1,0 +1,5 @@
+#!/bin/sh
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
+    deb-systemd-invoke stop raftoral-backup.timer raftoral-backup.service raftoral.service >/dev/null || true
+fi

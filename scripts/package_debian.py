@@ -1,0 +1,131 @@
+"""The Debian package: the program, the files of deploy/, completions, the manual, and the page of package_manual.py."""
+
+import gzip
+import hashlib
+import os
+import shutil
+import subprocess
+import tempfile
+import textwrap
+from email.utils import formatdate
+from pathlib import Path
+
+from package_manual import manual_page
+from package_program import DESCRIPTION, ROOT, SUMMARY, SWIFT_PACKAGES, Program, output
+
+DOC = "usr/share/doc/raftoral"
+CONFIGURATION = "etc/raftoral/raftoral.conf"
+COPIES = {
+    CONFIGURATION: "deploy/raftoral.conf",
+    "lib/systemd/system/raftoral.service": "deploy/raftoral.service",
+    "lib/systemd/system/raftoral-backup.service": "deploy/raftoral-backup.service",
+    "lib/systemd/system/raftoral-backup.timer": "deploy/raftoral-backup.timer",
+    "usr/libexec/raftoral/backup": "deploy/backup.sh",
+    "usr/share/lintian/overrides/raftoral": "deploy/debian/lintian-overrides",
+    f"{DOC}/examples/hello.py": "Examples/Python/hello.py",
+    "DEBIAN/postinst": "deploy/debian/postinst.sh",
+    "DEBIAN/prerm": "deploy/debian/prerm.sh",
+    "DEBIAN/postrm": "deploy/debian/postrm.sh",
+}
+COMPLETIONS = {
+    "bash": "usr/share/bash-completion/completions/raftoral",
+    "zsh": "usr/share/zsh/vendor-completions/_raftoral",
+    "fish": "usr/share/fish/vendor_completions.d/raftoral.fish",
+}
+COPYRIGHT = """\
+Copyright (C) {year} The Raftoral authors
+
+Raftoral is licensed under the Apache License, Version 2.0:
+/usr/share/common-licenses/Apache-2.0
+
+The program contains the following. third-party-licenses.gz in this folder
+has their copyright notices and licenses.
+
+{parts}
+
+libmicrohttpd is licensed under the GNU Lesser General Public License, 2.1
+or later: /usr/share/common-licenses/LGPL-2.1. "make dist" in Raftoral's
+source links the program with another version of it.
+"""
+
+
+def maintainer() -> str:
+    if "DEBEMAIL" in os.environ:
+        return f"{os.environ.get('DEBFULLNAME', 'Raftoral')} <{os.environ['DEBEMAIL']}>"
+    return output("git", "log", "-1", "--format=%an <%ae>").strip()
+
+
+def contents(program: Program, version: str) -> dict[str, bytes]:
+    """By path. Those that end in .gz are not compressed yet."""
+    date = formatdate(program.time).replace("-0000", "+0000")
+    parts = ["the Swift runtime, Dispatch and Foundation", *SWIFT_PACKAGES, *sources(program)]
+    texts = {path: output(program.path, "--generate-completion-script", shell) for shell, path in COMPLETIONS.items()} | {
+        "usr/share/man/man1/raftoral.1.gz": manual_page(program),
+        f"{DOC}/copyright": COPYRIGHT.format(year=date.split()[3], parts="\n".join(f"  {part}" for part in parts)),
+        f"{DOC}/third-party-licenses.gz": program.licenses,
+        f"{DOC}/NEWS.gz": (ROOT / "CHANGELOG.md").read_text(),
+        f"{DOC}/changelog.gz": f"raftoral ({version}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- {maintainer()}  {date}\n",
+        "DEBIAN/conffiles": f"/{CONFIGURATION}\n",
+    }
+    # It is loaded, not run.
+    texts[COMPLETIONS["bash"]] = texts[COMPLETIONS["bash"]].removeprefix("#!/bin/bash\n")
+    copies = {path: ROOT / source for path, source in COPIES.items()} | {"usr/bin/raftoral": program.path}
+    copies |= {f"{DOC}/{page.relative_to(ROOT)}": page for page in (ROOT / "docs").rglob("*") if page.is_file()}
+    return {path: text.encode() for path, text in texts.items()} | {path: file.read_bytes() for path, file in copies.items()}
+
+
+def sources(program: Program) -> list[str]:
+    listed = output("dpkg-query", "--show", "--showformat=${source:Package} (= ${source:Version})\n", *program.static_libraries)
+    return sorted(set(listed.splitlines()))
+
+
+def shared_libraries(program: Program) -> str:
+    """The packages, with the versions that the program's symbols need."""
+    with tempfile.TemporaryDirectory() as name:
+        # dpkg-shlibdeps expects the folders of a source package.
+        Path(name, "debian/raftoral/DEBIAN").mkdir(parents=True)
+        Path(name, "debian/control").write_text("Source: raftoral\n")
+        copy = shutil.copy(program.path, Path(name, "debian/raftoral/raftoral"))
+        lenient = ["--ignore-missing-info"] if program.further_libraries else []
+        return output("dpkg-shlibdeps", "-O", "--warnings=0", *lenient, copy, folder=Path(name)).strip().partition("=")[2]
+
+
+def build_debian(program: Program, folder: Path) -> Path:
+    # With a tilde, 0.3.0~dev comes before 0.3.0.
+    version, architecture = program.version.replace("-", "~"), output("dpkg", "--print-architecture").strip()
+    files = {
+        path: gzip.compress(data, mtime=0) if path.endswith(".gz") else data for path, data in contents(program, version).items()
+    }
+    installed = {path: data for path, data in sorted(files.items()) if not path.startswith("DEBIAN/")}
+    fields = {
+        "Package": "raftoral",
+        "Version": version,
+        "Architecture": architecture,
+        "Maintainer": maintainer(),
+        "Installed-Size": sum(len(data) // 1024 + 1 for data in installed.values()),
+        # Schedules read their time zones from tzdata.
+        "Depends": f"{shared_libraries(program)}, adduser, tzdata",
+        "Recommends": "ca-certificates",
+        "Built-Using": ", ".join(sources(program)),
+        "Section": "net",
+        "Priority": "optional",
+        "Description": f"{SUMMARY}\n{textwrap.indent(DESCRIPTION, ' ').rstrip()}",
+    }
+    files["DEBIAN/control"] = "".join(f"{name}: {value}\n" for name, value in fields.items()).encode()
+    sums = (f"{hashlib.md5(data).hexdigest()}  {path}\n" for path, data in installed.items() if path != CONFIGURATION)
+    files["DEBIAN/md5sums"] = "".join(sums).encode()
+
+    package = folder.resolve() / f"raftoral_{version}_{architecture}.deb"
+    with tempfile.TemporaryDirectory() as name:
+        tree = Path(name)
+        for path, data in files.items():
+            (tree / path).parent.mkdir(parents=True, exist_ok=True)
+            (tree / path).write_bytes(data)
+            (tree / path).chmod(0o755 if data.startswith((b"#!/bin/sh", b"\x7fELF")) else 0o644)
+        for directory in [tree, *filter(Path.is_dir, tree.rglob("*"))]:
+            directory.chmod(0o755)
+        subprocess.run(
+            ["dpkg-deb", "--root-owner-group", "-Zgzip", "-z6", "--build", tree, package],
+            check=True, stdout=subprocess.DEVNULL, env=os.environ | {"SOURCE_DATE_EPOCH": str(program.time)},
+        )
+    return package

@@ -1,0 +1,56 @@
+"""The Python wheel: https://packaging.python.org/specifications/binary-distribution-format/. package_program.py has its facts."""
+
+import base64
+import hashlib
+import platform
+import time
+import zipfile
+from pathlib import Path
+
+from package_program import DESCRIPTION, ROOT, SUMMARY, Program
+
+# The newest GLIBCXX_3.4.N that each manylinux_2_X promises, as auditwheel lists them.
+CXX_VERSIONS = {28: 24, 31: 28, 34: 29, 35: 30, 39: 33}
+USAGE = """
+`raftoral dev` starts a node at 127.0.0.1:7233, and `raftoral dev --nodes 3` a cluster. In tests:
+
+    await WorkflowEnvironment.start_local(dev_server_existing_path=raftoral.program())
+"""
+
+
+def platform_tag(program: Program) -> str:
+    """PEP 600: manylinux_2_X runs on every common Linux with glibc 2.X, so it may need no other library."""
+    promising = [glibc for glibc, newest in CXX_VERSIONS.items() if newest >= program.newest_symbols("GLIBCXX_3.4.")]
+    if program.further_libraries or not promising:
+        return f"linux_{platform.machine()}"
+    return f"manylinux_2_{max(program.newest_symbols('GLIBC_2.'), promising[0])}_{platform.machine()}"
+
+
+def record(path: str, data: bytes) -> str:
+    return f"{path},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).decode().rstrip('=')},{len(data)}\n"
+
+
+def build_wheel(program: Program, folder: Path) -> Path:
+    version, tag = program.version.replace("-dev", ".dev0"), f"py3-none-{platform_tag(program)}"
+    info, script = f"raftoral-{version}.dist-info", f"raftoral-{version}.data/scripts/raftoral"
+    metadata = (
+        f"Metadata-Version: 2.1\nName: raftoral\nVersion: {version}\nSummary: {SUMMARY.capitalize()}\nLicense: Apache-2.0\n"
+        f"Requires-Python: >=3.9\nDescription-Content-Type: text/markdown\n\n{DESCRIPTION}{USAGE}"
+    )
+    files = {
+        "raftoral/__init__.py": (ROOT / "deploy/wheel/raftoral.py").read_bytes(),
+        "raftoral/py.typed": b"",
+        script: program.path.read_bytes(),
+        f"{info}/licenses/LICENSE": (ROOT / "LICENSE").read_bytes(),
+        f"{info}/licenses/THIRD-PARTY": program.licenses.encode(),
+        f"{info}/METADATA": metadata.encode(),
+        f"{info}/WHEEL": f"Wheel-Version: 1.0\nGenerator: raftoral\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
+    }
+    files[f"{info}/RECORD"] = ("".join(record(path, data) for path, data in files.items()) + f"{info}/RECORD,,\n").encode()
+    wheel = folder.resolve() / f"raftoral-{version}-{tag}.whl"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        for path, data in files.items():
+            entry = zipfile.ZipInfo(path, time.gmtime(program.time)[:6])
+            entry.external_attr = (0o100755 if path == script else 0o100644) << 16
+            archive.writestr(entry, data, zipfile.ZIP_DEFLATED)
+    return wheel

@@ -1,0 +1,28 @@
+"""Makes a Debian package (package_debian.py) and a Python wheel (package_wheel.py) of a program that is built already."""
+
+import argparse
+from pathlib import Path
+
+from package_debian import build_debian
+from package_program import Program
+from package_wheel import build_wheel
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path, help="the program raftoral")
+    parser.add_argument("folder", type=Path, help="where the packages are written; earlier ones there are deleted")
+    arguments = parser.parse_args()
+    program = Program(arguments.program.resolve())
+    arguments.folder.mkdir(parents=True, exist_ok=True)
+    for earlier in [*arguments.folder.glob("raftoral_*.deb"), *arguments.folder.glob("raftoral-*.whl")]:
+        earlier.unlink()
+    for build in (build_debian, build_wheel):
+        package = build(program, arguments.folder)
+        print(f"packages: {package}, {package.stat().st_size >> 10} KiB")
+    if program.further_libraries:
+        print(f"packages: only for this machine, because the program needs {', '.join(program.further_libraries)}")
+
+
+if __name__ == "__main__":
+    main()

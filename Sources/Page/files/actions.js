@@ -12,7 +12,6 @@ export const identity = "raftoral-page";
 export const INPUT = { name: "input", label: "Input", isJSON: true, isOptional: true, hint: 'JSON arguments: "Ada", {"cents": 1200}' };
 /** @type {Field} */
 export const REASON = { name: "reason", label: "Reason" };
-const OPTIONAL_REASON = { ...REASON, isOptional: true };
 export const EFFECTS = {
   cancel: "Its code may undo finished steps before it ends.",
   terminate: "It ends at once. No step is undone.",
@@ -136,10 +135,9 @@ export const cancel = ({ run }) => openAction({
   title: `Cancel ${shortId(run)}`,
   text: EFFECTS.cancel,
   verb: "Cancel workflow",
-  fields: [OPTIONAL_REASON],
-  command: ({ reason }) => command("raftoral workflow cancel", { run: run.runId, reason }, run.workflowId ?? ""),
-  async perform({ reason }, requestId) {
-    await send("RequestCancelWorkflowExecution", { workflowExecution: run, reason, identity, requestId });
+  command: () => command("temporal workflow cancel", flagsOf(run)),
+  async perform(_, requestId) {
+    await send("RequestCancelWorkflowExecution", { workflowExecution: run, identity, requestId });
     return "The workflow is asked to end.";
   },
 });
@@ -151,7 +149,7 @@ export const terminate = ({ run }) => openAction({
   verb: "Terminate workflow",
   isFinal: true,
   fields: [REASON],
-  command: ({ reason }) => command("raftoral workflow terminate", { run: run.runId, reason }, run.workflowId ?? ""),
+  command: ({ reason }) => command("temporal workflow terminate", { ...flagsOf(run), reason }),
   async perform({ reason }) {
     await send("TerminateWorkflowExecution", { workflowExecution: run, reason, identity });
     return "The workflow is terminated.";
@@ -176,7 +174,9 @@ export function reset({ run, steps, resetPoints }, chosen = resetPoints.at(-1)) 
   const work = steps.filter((step) => /^((local )?activity|child|timer|sent .*)$/.test(step.kind));
   const choices = points.map((point) => {
     const next = work.find((step) => step.taskEventId === point);
-    return [String(point), `Event ${point}${next ? `, before ${clip(next.name, 50)}` : ""}`];
+    const last = steps.filter((step) => step.id < point).at(-1);
+    const place = next ? `before ${next.name}` : last?.kind === "start" ? "the beginning" : `after ${last?.name}`;
+    return [String(point), `Event ${point}, ${clip(place, 60)}`];
   });
   openAction({
     title: `Reset ${shortId(run)}`,
@@ -219,7 +219,7 @@ export function controlActivity(verb, run, { activityId, activityType }) {
     title: `${verb}: ${clip(activityType?.name ?? "", 80)}`,
     text,
     verb,
-    fields: word === "pause" ? [OPTIONAL_REASON] : [],
+    fields: word === "pause" ? [{ ...REASON, isOptional: true }] : [],
     command: ({ reason }) => command(`temporal activity ${word}`, { ...flagsOf(run), "activity-id": activityId, reason }),
     async perform({ reason }, requestId) {
       await send(method, { ...run, activityId, reason, identity, requestId });

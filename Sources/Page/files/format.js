@@ -27,7 +27,7 @@ export const plural = (value, noun) => `${count(value)} ${noun}${int(value) === 
  * Milliseconds of a timestamp or of Unix time; 0 for none.
  * @param {Int} time
  */
-export const moment = (time) => Number(time ?? 0) || Date.parse(String(time)) || 0;
+export const moment = (time) => (isNaN(int(time)) ? Date.parse(String(time)) : int(time));
 
 /**
  * Milliseconds of a duration such as `1.5s`.

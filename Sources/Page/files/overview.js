@@ -22,7 +22,8 @@ export function remedies({ reason, query = "", activityType, taskQueue, cause })
   if (taskQueue === FUNCTION_QUEUE || isDown()) return null;
   if (reason === "WAIT_REASON_ACTIVITY_FAILS") return actionButton("Retry now", () => bulk("Retry now", query, activityType));
   if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
-  return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");
+  return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue &&
+    h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");
 }
 
 /** @param {Problem} problem */
@@ -94,7 +95,7 @@ export const overview = () => () => {
       h("p", link(href("workflows", { status: "Stuck" }), `${plural(rest.omittedProblemCount, "further problem")}`)),
     waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
       link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
-    types ? table("types", ["Type.main", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
+    types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
       types.map(typeRow)) : !isDown() && firstSteps(),
     Boolean(rest.omittedTypeCount) && h("p.muted", `and ${plural(rest.omittedTypeCount, "further type")}`),
   ];

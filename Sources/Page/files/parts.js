@@ -26,7 +26,7 @@ export const id = (text, address) => h(address ? "a.name.id" : "span.name.id", {
 export const countLink = (value, address, tone) => (int(value) ? h("a", { href: address, class: tone }, count(value)) : muted("0"));
 
 /** @param {...Child} items */
-export const dotted = (...items) => items.filter(Boolean).map((item, index) => [index > 0 && h("span.dot", " · "), item]);
+export const dotted = (...items) => items.filter(Boolean).map((item) => [h("span.item", item), " "]);
 
 /**
  * "3 min ago" or "in 3 min", and the exact time on hover.

@@ -1,7 +1,7 @@
 // Task queues, also those that nobody polls, and the workers.
 import { h } from "./dom.js";
 import { count, int, plural, quote, words } from "./format.js";
-import { dotted, empty, heading, id, link, muted, name, state, table, when } from "./parts.js";
+import { empty, heading, link, muted, name, state, table, when } from "./parts.js";
 import { href } from "./visit.js";
 
 const WORKER_COUNT_MAX = 200;
@@ -36,8 +36,7 @@ function freeSlots(slots) {
 const workerRow = (worker) => ({
   key: worker.workerInstanceKey,
   cells: [name(worker.workerIdentity), name(worker.taskQueue), name(worker.hostInfo?.hostName),
-    h("span.name", dotted(`${worker.sdkName ?? ""} ${worker.sdkVersion ?? ""}`,
-      worker.deploymentVersion?.buildId && id(worker.deploymentVersion.buildId.slice(0, 12)))),
+    name([worker.sdkName, worker.sdkVersion, worker.deploymentVersion?.buildId?.slice(0, 12)].filter(Boolean).join(" ")),
     freeSlots(worker.workflowTaskSlotsInfo), freeSlots(worker.activityTaskSlotsInfo),
     worker.status === "WORKER_STATUS_RUNNING" ? when(worker.heartbeatTime) : words(worker.status, "STATUS")],
 });

@@ -72,7 +72,7 @@ function activityButtons(run, activity) {
 function waitNotice(wait, buttons) {
   const child = wait.stuckChildren?.[0];
   return h("div.notice", { class: (wait.isStuck || child) && "stuck" },
-    h("div", h("strong", wait.isStuck ? wait.summary : `Waiting: ${wait.summary}`), wait.remedy && h("p", wait.remedy),
+    h("div", h("strong", wait.isStuck ? wait.summary : `Waiting for ${wait.summary}`), wait.remedy && h("p", wait.remedy),
       child && h("p", "The child ", id(child.workflowId, runHref(child)), ` is stuck: ${child.summary}`),
       h("p.meta", dotted(
         wait.sinceMilliseconds && ["for ", when(wait.sinceMilliseconds, true)],
@@ -196,7 +196,7 @@ export function run(visit) {
         isOpen && description.workflowExtendedInfo?.cancelRequested && "asked to cancel",
         ...relatives(info, description, history))),
       isOpen && wait && waitNotice(wait, activityButtons(execution, pending.find((found) => found.activityId === wait?.activityId))),
-      h("div.outcome", facts({
+      (input || end) && h("div.outcome", facts({
         Input: payloads(input),
         Result: listText(end?.result) && payloads(end?.result),
         Failure: failure(end?.failure),

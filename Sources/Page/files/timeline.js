@@ -23,7 +23,7 @@ function axis(moments) {
   let sum = 0;
   for (const gap of [...gaps].sort((a, b) => a - b)) {
     if (sum > 0 && gap > 2000 && gap > 10 * sum) {
-      widthMax = 3 * sum;
+      widthMax = Math.max(100, 3 * sum);
       break;
     }
     sum += gap;
@@ -112,7 +112,7 @@ function preview(step) {
   if (step.length && !step.end) return ["fires ", when(step.start + step.length)];
   const [input, result] = [step.input, step.result].map((list) => clip(listText(list), 120));
   if (step.note && (step.tone !== "done" || !result)) return clip(step.note, 200);
-  return h("code", input, result && [input && " ", "→ ", h("span.result", result)]);
+  return h("code", input, result && result !== "null" && [input && " ", "→ ", h("span.result", result)]);
 }
 
 /** @param {Step} step @param {(time: number) => number} place @param {number} time now */

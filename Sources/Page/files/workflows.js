@@ -155,7 +155,8 @@ export function workflows(visit) {
         type: "search", name: "q", value: text, "aria-label": "Find workflows", autocomplete: "off", spellcheck: "false",
         placeholder: "The beginning of an id, or a filter: WorkflowType = 'Order'",
       })),
-      visit.error?.code === Code.invalid && h("p", link(href("workflows", { q: prefixFilter(text) }), "Find ids that begin with this text")),
+      visit.error?.code === Code.invalid &&
+        h("p", link(href("workflows", { q: prefixFilter(text) }), "Find ids that begin with this text")),
       problem && h("div.notice.stuck",
         h("div", h("strong", problem.summary), h("p", problem.remedy)), h("div.buttons", remedies(problem))),
       chips(),

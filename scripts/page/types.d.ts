@@ -209,7 +209,7 @@ type Job = Strings<"jobId" | "state" | "operationType" | "startTime" | "closeTim
 interface Problem
   extends Execution,
     Strings<"reason" | "count" | "summary" | "remedy" | "sinceMilliseconds" | "query" | "taskQueue" | "activityType">,
-    Strings<"cause" | "failureMessage" | "buildId"> {
+    Strings<"cause" | "buildId"> {
   workflowTypes?: string[];
   attempt?: number;
 }
@@ -250,7 +250,7 @@ interface Wait
     Strings<"reason" | "summary" | "remedy" | "sinceMilliseconds" | "untilMilliseconds" | "activityId" | "query"> {
   isStuck?: boolean;
   attempt?: number;
-  stuckChildren?: Wait[];
+  stuckChildren?: (Execution & Strings<"summary">)[];
 }
 
 interface Queue extends Strings<"name" | "backlogCount" | "oldestMilliseconds" | "problem" | "similarTaskQueue"> {

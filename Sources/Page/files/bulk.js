@@ -18,9 +18,9 @@ const KINDS = {
     operation: ({ name, input }) => ({ signalOperation: { signal: name, input: toPayloads(input), identity } }),
   },
   "Retry now": {
-    word: "reset-activities",
-    text: `For their open activities: ${EFFECTS.retry}`,
-    operation: (_, type) => ({ resetActivitiesOperation: { identity, ...(type ? { type } : { matchAll: true }) } }),
+    text: `${EFFECTS.retry} An attempt that is running is asked to stop. Paused activities stay paused.`,
+    operation: (_, type) =>
+      ({ resetActivitiesOperation: { identity, keepPaused: true, ...(type ? { type } : { matchAll: true }) } }),
   },
   Unpause: {
     word: "unpause-activities",
@@ -75,7 +75,8 @@ export function bulk(verb, filter, activityType) {
     isReady: () => total > 0,
     command(values, jobId) {
       const value = splitArguments(values.input ?? "");
-      if (activityType || (verb === "Signal" && value.length !== 1)) return curl("StartBatchOperation", request(values, jobId));
+      const hasNoCommand = verb === "Retry now" || (verb === "Signal" && value.length !== 1);
+      if (hasNoCommand) return curl("StartBatchOperation", request(values, jobId));
       const flags = { query, signal: values.name, value, reason: values.reason, yes: true };
       return command("raftoral batch start", flags, kind.word ?? `reset-to-${values.point}-task`);
     },

@@ -18,7 +18,8 @@ function row({ nodeId, address, answers, isLeader, isVoter, lagEntryCount, diskP
       facts.memoryBytes && bytes(facts.memoryBytes),
       facts.cacheBytesMax && `${Math.round((100 * int(facts.cacheBytes)) / int(facts.cacheBytesMax))} %`,
       diskProblem ? h("span.failed.wraps", diskProblem) : facts.diskFreeBytes && bytes(facts.diskFreeBytes),
-      expiry > 0 && (expiry - now() < CERTIFICATE_WARNING_MILLISECONDS ? state("stuck", when(expiry)) : when(expiry)),
+      !expiry ? answers && muted("no TLS")
+        : expiry - now() < CERTIFICATE_WARNING_MILLISECONDS ? state("stuck", when(expiry)) : when(expiry),
       version, when(facts.startedMilliseconds, true),
     ],
   };
@@ -29,6 +30,9 @@ export function cluster(visit) {
   visit.title = "Cluster";
   return () => {
     const report = shared.overview?.cluster;
+    if (report && !report.nodes) {
+      return [verdict(report.health, "h1", report.verdict), h("p.lead", "To see the nodes you need the role reader for all namespaces.")];
+    }
     return report && [
       verdict(report.health, "h1", report.verdict),
       h("p.lead", dotted(`As node ${report.answeringNodeId} sees it`,

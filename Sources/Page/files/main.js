@@ -99,7 +99,7 @@ function body() {
   const shown = content();
   const isStale = refusal && shared.overview;
   return [
-    error && h("p.notice.failed", { role: "alert" }, error.message,
+    error && h("p.notice.failed", h("span", { role: "alert" }, error.message),
       isStale && [" What you see is from ", when(shared.overview?.nowMilliseconds), ". Try the address of another node."]),
     shown ? h("div.view", { class: isStale && "stale" }, shown) : !error && h("p.loading", "Loading…"),
   ];

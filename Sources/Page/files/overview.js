@@ -4,8 +4,8 @@ import { FUNCTION_QUEUE } from "./api.js";
 import { bulk } from "./bulk.js";
 import { actionButton, command } from "./dialog.js";
 import { h } from "./dom.js";
-import { clip, count, int, plural, quote, words } from "./format.js";
-import { copyable, countLink, dotted, empty, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
+import { count, int, plural, quote, words } from "./format.js";
+import { copyable, countLink, dotted, empty, explanation, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
 import { href, isDown, runHref, shared } from "./visit.js";
 
 /** @type {Record<string, string>} */
@@ -28,20 +28,19 @@ export function remedies({ reason, query = "", activityType, taskQueue, cause })
 
 /** @param {Problem} problem */
 function problemRow(problem) {
-  const { count: total, query, summary = "", attempt = 0, failureMessage = "" } = problem;
+  const { count: total, query, summary, attempt = 0 } = problem;
   const runs = href("workflows", { q: query });
   const isSingle = int(total) === 1;
   return h("li.problem", { key: query },
     h("a.count", { href: runs, class: int(total) > 9999 && "large", "aria-label": plural(total, "stuck workflow") }, count(total)),
     h("div",
-      h("a.summary", { href: isSingle ? runHref(problem) : runs }, summary),
-      !summary.includes(failureMessage.slice(0, 30)) && h("p.message", { title: failureMessage }, clip(failureMessage, 300)),
+      explanation(summary, isSingle ? runHref(problem) : runs),
       h("p", problem.remedy),
       h("p.meta", dotted(
         [!isSingle && "oldest: ", id(problem.workflowId, runHref(problem))],
         problem.workflowTypes && name(problem.workflowTypes.join(", ")),
         attempt > 1 && `attempt ${count(attempt)}`,
-        problem.buildId && ["build ", id(clip(problem.buildId, 12))],
+        problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],
         problem.sinceMilliseconds && ["for ", when(problem.sinceMilliseconds, true)]))),
     h("div.buttons", remedies(problem)));
 }
@@ -92,7 +91,7 @@ export const overview = () => () => {
     notes(cluster),
     problems && h("ul.problems", { steady: true }, problems.map(problemRow)),
     Boolean(rest.omittedProblemCount) &&
-      h("p", link(href("workflows", { status: "Stuck" }), `${plural(rest.omittedProblemCount, "further problem")}`)),
+      h("p", link(href("workflows", { status: "Stuck" }), plural(rest.omittedProblemCount, "further problem"))),
     waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
       link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
     types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],

@@ -67,6 +67,15 @@ export function verdict(health, tag, text) {
  */
 export const notes = (cluster) => cluster?.notes && h("ul.notes", cluster.notes.map((note) => h("li", note)));
 
+/**
+ * Why runs are stuck. A long message of a failure gets a line of its own.
+ * @param {string | undefined} summary @param {string} [address]
+ */
+export function explanation(summary = "", address) {
+  const [, cause = summary, message] = /^([^"]*:[^"]*) "(.{50,})"$/s.exec(summary) ?? [];
+  return [h(address ? "a.summary" : "strong", { href: address }, cause), message && h("p.quoted", message)];
+}
+
 /** @param {string} title @param {...Child} content */
 export const empty = (title, ...content) => h("div.empty", h("h2", title), content);
 

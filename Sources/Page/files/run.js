@@ -4,7 +4,7 @@ import { call, Code, FUNCTION_QUEUE } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
 import { bytes, capital, count, duration, int, moment, now, plural, quote, words } from "./format.js";
-import { button, code, dotted, empty, facts, failure, id, link, muted, name, payloads, runState, when } from "./parts.js";
+import { button, code, dotted, empty, explanation, facts, failure, id, link, muted, name, payloads, runState, when } from "./parts.js";
 import { fieldsText, listText, payloadText } from "./payloads.js";
 import { attributesOf, History } from "./steps.js";
 import { Folds, timeline } from "./timeline.js";
@@ -72,7 +72,7 @@ function activityButtons(run, activity) {
 function waitNotice(wait, buttons) {
   const child = wait.stuckChildren?.[0];
   return h("div.notice", { class: (wait.isStuck || child) && "stuck" },
-    h("div", h("strong", wait.isStuck ? wait.summary : `Waiting for ${wait.summary}`), wait.remedy && h("p", wait.remedy),
+    h("div", explanation(wait.isStuck ? wait.summary : `Waiting for ${wait.summary}`), wait.remedy && h("p", wait.remedy),
       child && h("p", "The child ", id(child.workflowId, runHref(child)), ` is stuck: ${child.summary}`),
       h("p.meta", dotted(
         wait.sinceMilliseconds && ["for ", when(wait.sinceMilliseconds, true)],

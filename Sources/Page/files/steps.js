@@ -27,6 +27,8 @@ function markerStep({ markerName = "", details = {}, failure }, before) {
     return { ...outcome, kind: kind.replace("_", " "), name: key.join("/"), ...(kind === "step" && { start: before }),
       attempt: Number(payloadValue(details.place.payloads?.[0])?.attempt) };
   }
+  const patch = payloadValue(details["patch-data"]?.payloads?.[0])?.id;
+  if (typeof patch === "string") return { kind: "patch", name: patch };
   if (!/local_?activity/i.test(markerName)) return { ...outcome, kind: "marker", name: markerName };
   const data = payloadValue((details.data ?? details.type)?.payloads?.[0]);
   const type = [data?.activity_type, data?.ActivityType, data].find((value) => typeof value === "string");

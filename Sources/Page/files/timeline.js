@@ -22,8 +22,8 @@ function axis(moments) {
   let widthMax = Infinity;
   let sum = 0;
   for (const gap of [...gaps].sort((a, b) => a - b)) {
-    if (sum > 0 && gap > 2000 && gap > 10 * sum) {
-      widthMax = Math.max(100, 3 * sum);
+    if (sum > 0 && gap > 2000 && gap > 5 * sum) {
+      widthMax = Math.max(100, 2 * sum);
       break;
     }
     sum += gap;

@@ -6,7 +6,7 @@ import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
 import { and, count, duration, int, moment, quote } from "./format.js";
 import { remedies } from "./overview.js";
-import { button, empty, heading, id, link, muted, name, Pages, runState, table, when } from "./parts.js";
+import { button, empty, explanation, heading, id, link, muted, name, Pages, runState, table, when } from "./parts.js";
 import { payloadValue } from "./payloads.js";
 import { href, refresh, runHref, shared } from "./visit.js";
 
@@ -158,7 +158,7 @@ export function workflows(visit) {
       visit.error?.code === Code.invalid &&
         h("p", link(href("workflows", { q: prefixFilter(text) }), "Find ids that begin with this text")),
       problem && h("div.notice.stuck",
-        h("div", h("strong", problem.summary), h("p", problem.remedy)), h("div.buttons", remedies(problem))),
+        h("div", explanation(problem.summary), h("p", problem.remedy)), h("div.buttons", remedies(problem))),
       chips(),
       rows && (rows.length
         ? table(`runs v${shownVersion}`,

@@ -26,7 +26,7 @@ export const id = (text, address) => h(address ? "a.name.id" : "span.name.id", {
 export const countLink = (value, address, tone) => (int(value) ? h("a", { href: address, class: tone }, count(value)) : muted("0"));
 
 /** @param {...Child} items */
-export const dotted = (...items) => items.filter(Boolean).map((item, index) => [index > 0 && h("span.dot", " · "), item]);
+export const dotted = (...items) => items.filter(Boolean).map((item) => [h("span.item", item), " "]);
 
 /**
  * "3 min ago" or "in 3 min", and the exact time on hover.
@@ -66,6 +66,15 @@ export function verdict(health, tag, text) {
  * @param {ClusterReport | undefined} cluster
  */
 export const notes = (cluster) => cluster?.notes && h("ul.notes", cluster.notes.map((note) => h("li", note)));
+
+/**
+ * Why runs are stuck. A long message of a failure gets a line of its own.
+ * @param {string | undefined} summary @param {string} [address]
+ */
+export function explanation(summary = "", address) {
+  const [, cause = summary, message] = /^([^"]*:[^"]*) "(.{50,})"$/s.exec(summary) ?? [];
+  return [h(address ? "a.summary" : "strong", { href: address }, cause), message && h("p.quoted", message)];
+}
 
 /** @param {string} title @param {...Child} content */
 export const empty = (title, ...content) => h("div.empty", h("h2", title), content);

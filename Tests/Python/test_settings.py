@@ -88,6 +88,11 @@ def test_the_file_is_read_as_people_save_it(run, file):
     assert run("ui", file=file) == page(9, "https")
 
 
+def test_a_repeated_flag_takes_a_list(run):
+    for source in ({"RAFTORAL_ROLE": "worker, admin"}, {"file": "role = [worker, 'admin']"}):
+        assert run("token", "create", **source)[1].endswith(" worker admin\n")
+
+
 def test_a_bracket_begins_a_list_or_an_address(run):
     for value in ("[::1]:9", '["[::1]:9"]', "[::1]:9 # Ada's"):
         assert run("ui", file=f"address = {value}") == (0, "http://[::1]:9/\n", "")

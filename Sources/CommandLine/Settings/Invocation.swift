@@ -8,6 +8,8 @@ import RaftoralClientCommands
 struct Invocation {
     /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
     private static let oneTimeFlags: Set = ["force", "yes", "request-id", "retention"]
+    /// They may be repeated, and a comma can be part of one value.
+    private static let freeTextFlags: Set = ["cron", "data", "id", "weight"]
     /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.
     private static let alternatives = [
         ("bootstrap", "peers"), ("bootstrap", "repair-from-peers"), ("in-memory", "data-dir"), ("address", "ip"),
@@ -146,7 +148,10 @@ struct Invocation {
         let text = setting.values.joined(separator: ",")
         if flag.takesValue {
             try requireFile(setting, name)
-            added += (flag.isRepeating || text.isEmpty ? setting.values : [text]).map { "--\(name)=\($0)" }
+            let items =
+                Self.freeTextFlags.contains(name)
+                ? setting.values : text.split(separator: ",").map { String($0.trimmed) }
+            added += (flag.isRepeating || text.isEmpty ? items : [text]).map { "--\(name)=\($0)" }
         } else if try Setting.isTrue(text, from: setting.source) {
             added.append("--\(name)")
             guard name == "bootstrap" else { return }

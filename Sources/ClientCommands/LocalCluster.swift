@@ -134,7 +134,7 @@ package final class LocalCluster {
         lines += nodes.map { "   \($0.address)  pid \($0.pid ?? 0)\($0 === leader ? "  leader" : "")" }
         lines += [
             "   Data:      \(folder)\(isTemporary ? ", deleted at the end; --data-dir FOLDER keeps it" : "")",
-            "   Web page:  http://\(first)/", "", "   Connect Temporal's SDKs and command line, without TLS:",
+            "   Web UI:    http://\(first)/", "", "   Connect Temporal's SDKs and command line, without TLS:",
             "     export TEMPORAL_ADDRESS=\(first)", "", "   Press Ctrl+C to stop all nodes",
         ]
         for line in lines { Console.show(line) }

@@ -25,7 +25,7 @@ def is_listening(port):
 def test_a_killed_leader_is_replaced_and_comes_back(processes):
     port = free_port(count=3)
     program = start(processes, port)
-    assert f"Web page:  http://127.0.0.1:{port}/\n" in program.out.text
+    assert f"Web UI:    http://127.0.0.1:{port}/\n" in program.out.text
     folder = pathlib.Path(re.search(r"Data: +([^,]+),", program.out.text)[1])
     leader, pid = re.search(r"(\S+)  pid (\d+)  leader", program.out.text).groups()
     everybody = ",".join(f"127.0.0.1:{port + offset}" for offset in range(3))

@@ -103,8 +103,8 @@ def build_debian(program: Program, folder: Path) -> Path:
         "Architecture": architecture,
         "Maintainer": maintainer(),
         "Installed-Size": sum(len(data) // 1024 + 1 for data in installed.values()),
-        # Schedules read their time zones from tzdata.
-        "Depends": f"{shared_libraries(program)}, adduser, tzdata",
+        # The unit reloads by the kill of procps. Schedules read their time zones from tzdata.
+        "Depends": f"{shared_libraries(program)}, adduser, procps, tzdata",
         "Recommends": "ca-certificates",
         "Built-Using": ", ".join(sources(program)),
         "Section": "net",

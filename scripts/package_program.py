@@ -44,7 +44,7 @@ class Program:
     @cached_property
     def static_libraries(self) -> list[str]:
         """The Debian packages whose archives scripts/dist.sh links."""
-        names = set(re.findall(r"-l:(lib\S+\.a)", (ROOT / "scripts/dist.sh").read_text()))
+        names = set(re.findall(r"\blib[\w-]+\.a\b", (ROOT / "scripts/dist.sh").read_text()))
         archives = [path for name in names for path in Path("/usr/lib").glob(f"*-linux-gnu/{name}")]
         return sorted({line.partition(":")[0] for line in output("dpkg-query", "--search", *archives).splitlines()})
 

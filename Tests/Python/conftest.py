@@ -18,7 +18,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "long: takes half a minute or more, so its file starts early")
     os.environ.setdefault("RAFTORAL", str(REPOSITORY / ".build/debug/raftoral"))
     # The developer's own would send the program and the SDKs to another server.
-    for name in [name for name in os.environ if name.startswith("TEMPORAL_")]:
+    for name in [name for name in os.environ if name.startswith("TEMPORAL_") and "VERSION_CHECK" not in name]:
         del os.environ[name]
     # Before any test module imports the generated code.
     from grpc_tools import protoc

@@ -189,6 +189,8 @@ let package = Package(
             name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",
             swiftSettings: strict),
         program("raft-conformance", "Tests/RaftConformance", "RaftTrace"),
+        // What Tests/Python/test_json.py compares with Python's protobuf.
+        program("json-transcoder", "Tests/JSONTranscoder", "ProtoJSON"),
         program("grpc-interop-client", "Tests/GRPCInterop", "Transport Reactor"),
         // What official gRPC clients are run against.
         program("grpc-interop-server", "Tests/GRPCInteropServer", "Messages Transport Reactor TestMessages"),

@@ -165,8 +165,13 @@ struct JSONReader {
     private static let escapes = Dictionary(uniqueKeysWithValues: zip(#""\/bfnrt"#.utf8, "\"\\/\u{8}\u{C}\n\r\t".utf8))
 
     private static func codeUnit(_ digits: ArraySlice<UInt8>) -> UInt32? {
-        let values = digits.prefix(4).compactMap(PercentEncoding.digit)
-        return values.count == 4 ? values.reduce(0) { $0 << 4 | UInt32($1) } : nil
+        guard digits.count >= 4 else { return nil }
+        var value: UInt32 = 0
+        for byte in digits.prefix(4) {
+            guard let digit = PercentEncoding.digit(byte) else { return nil }
+            value = value << 4 | UInt32(digit)
+        }
+        return value
     }
 
     private static func unescape(_ content: ArraySlice<UInt8>) throws(JSONFailure) -> [UInt8] {

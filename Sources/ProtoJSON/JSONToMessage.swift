@@ -4,25 +4,30 @@ import RaftoralTransport
 struct JSONToMessage {
     /// Levels of `Any` within `Any` in JSON. Each is read once more, to find its type.
     static let anyDepthMax = 4
+    /// Fields, elements and payloads in the JSON of one request. What is inside a payload does not count.
+    static let valueCountMax = 100_000
+    /// The text of a field mask in JSON.
+    static let fieldMaskByteCountMax = 4 << 10
 
     let schema: Schema
-    let readsShorthand: Bool
+    let shorthand: Transcoder.ShorthandReading
     let byteCountMax: Int
     var reader: JSONReader
     var output = WireOutput()
     var anyDepth = 0
+    var valueCount = 0
 
     /// Writes the fields of the next value.
     mutating func message(_ type: MessageType) throws(JSONFailure) {
         switch type.form {
         case .timestamp: try time(ScalarTexts.timestamp, #"a time such as "2030-01-31T12:00:00Z""#)
         case .duration: try time(ScalarTexts.duration, #"seconds such as "90s" or "0.5s""#)
-        case .fieldMask:
-            for path in try reader.text().split(separator: ",") { output.text(1, snakeCase(String(path))) }
+        case .fieldMask: try fieldMask()
         case .wrapper: try value(type.fields[0])
         case .any: try any()
-        case .payload where readsShorthand: try payload()
-        case .payloads where readsShorthand:
+        case .payload where shorthand != .never:
+            try ShorthandPayload(reading: &reader, needsData: shorthand == .always).write(to: &output)
+        case .payloads where shorthand != .never:
             guard try reader.kind() == .object else { return try content(of: type.fields[0]) }
             try members(type)
         case .plain, .mapEntry, .payload, .payloads: try members(type)
@@ -85,13 +90,17 @@ struct JSONToMessage {
         default: json.string(string)
         }
         var encoder = Self(
-            schema: schema, readsShorthand: false, byteCountMax: byteCountMax, reader: JSONReader(json.bytes[...]))
+            schema: schema, shorthand: .never, byteCountMax: byteCountMax, reader: JSONReader(json.bytes[...]))
         try encoder.value(field)
         return encoder.output.bytes
     }
 
     /// One value, with the field's key.
     private mutating func value(_ field: FieldType) throws(JSONFailure) {
+        valueCount += 1
+        guard valueCount <= Self.valueCountMax else {
+            throw JSONFailure("the request has more than \(Self.valueCountMax) values: send fewer")
+        }
         if let type = field.message {
             let start = output.bytes.count
             try message(type)
@@ -128,9 +137,10 @@ struct JSONToMessage {
         case .double, .float:
             let special: [String: Double] = ["NaN": .nan, "Infinity": .infinity, "-Infinity": -.infinity]
             let isDouble = field.kind == .double
-            guard let value = isNumber ? Double(text) : special[text],
-                !isNumber || (isDouble ? value.isFinite : Float(value).isFinite)
-            else { throw JSONFailure("\"\(shortened(text))\" is no \(field.kind)") }
+            let parsed = isDouble ? Double(text) : Float(text).map { Double($0) }
+            guard let value = isNumber ? parsed : special[text], value.isFinite || !isNumber else {
+                throw JSONFailure("\"\(shortened(text))\" is no \(field.kind)")
+            }
             return isDouble ? value.bitPattern : UInt64(Float(value).bitPattern)
         case .enumeration where !isNumber:
             guard text.utf8.count < 256, let number = field.enumeration?.number(of: text) else {
@@ -165,6 +175,14 @@ struct JSONToMessage {
         if time.nanos != 0 { output.number(2, UInt64(truncatingIfNeeded: time.nanos)) }
     }
 
+    private mutating func fieldMask() throws(JSONFailure) {
+        let text = try reader.text()
+        guard text.utf8.count <= Self.fieldMaskByteCountMax,
+            text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "." || $0 == ",") })
+        else { throw JSONFailure(#"expected names of fields, such as "priority,retryPolicy.maximumAttempts""#) }
+        for path in text.split(separator: ",") { output.text(1, snakeCase(String(path))) }
+    }
+
     private mutating func any() throws(JSONFailure) {
         guard let url = reader.member("@type") else {
             try reader.beginObject()
@@ -190,8 +208,6 @@ struct JSONToMessage {
         }
         output.wrap(from: start, as: 2)
     }
-
-    private mutating func payload() throws(JSONFailure) { try ShorthandPayload(reading: &reader).write(to: &output) }
 }
 
 extension Schema {

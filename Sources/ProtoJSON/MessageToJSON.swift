@@ -196,7 +196,8 @@ struct MessageToJSON {
 
     private mutating func real(_ value: Double, _ text: String) {
         guard value.isFinite else { return writer.string(value.isNaN ? "NaN" : value < 0 ? "-Infinity" : "Infinity") }
-        writer.literal(text.hasSuffix(".0") ? String(text.dropLast(2)) : text)
+        // Readers take -0 for the integer 0.
+        writer.literal(text.hasSuffix(".0") && text != "-0.0" ? String(text.dropLast(2)) : text)
     }
 
     private static func text(_ bits: UInt64, _ kind: FieldType.Kind) -> String {

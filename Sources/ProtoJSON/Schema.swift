@@ -77,18 +77,15 @@ package final class MessageType: @unchecked Sendable {
     let form: Form
     /// By their numbers.
     let fields: [FieldType]
+    private let numbers: [UInt64]
     private let byName: [String: FieldType]
-    /// For each number up to the highest, the place in `fields` or -1.
-    private let places: [Int]
 
     fileprivate init(_ name: String, _ descriptor: NumberedFields) {
         self.name = name
         let fields = descriptor.parts(2).map(FieldType.init).ordered { $0.number < $1.number }
         self.fields = fields
         byName = Dictionary(fields.flatMap { [($0.name, $0), ($0.jsonName, $0)] }) { first, _ in first }
-        var places = [Int](repeating: -1, count: Int(fields.last?.number ?? 0) + 1)
-        for (place, field) in fields.enumerated() { places[Int(field.number)] = place }
-        self.places = places
+        numbers = fields.map(\.number)
         form =
             switch name {
             case "google.protobuf.Timestamp": .timestamp
@@ -105,9 +102,8 @@ package final class MessageType: @unchecked Sendable {
     /// By its name in the .proto file or in JSON.
     func field(named name: String) -> FieldType? { byName[name] }
 
-    func place(of number: UInt64) -> Int? {
-        number < UInt64(places.count) && places[Int(number)] >= 0 ? places[Int(number)] : nil
-    }
+    /// In `fields`.
+    func place(of number: UInt64) -> Int? { numbers.firstIndex(of: number) }
 
     /// As the value of an `Any`, its JSON is in the member `value` instead of beside `@type`.
     var isWellKnown: Bool { ![.plain, .payload, .payloads].contains(form) }
@@ -176,9 +172,11 @@ final class EnumType {
         }
     }
 
-    /// Temporal also reads the names of its first releases, such as `Workflow` for `TASK_QUEUE_TYPE_WORKFLOW`.
+    /// As at Temporal, `Workflow` and `WORKFLOW` also stand for `TASK_QUEUE_TYPE_WORKFLOW`.
     func number(of text: String) -> Int32? {
-        numbers[text] ?? numbers[snakeCase(name + text).dropFirst().uppercased()]
+        if let number = numbers[text] { return number }
+        let prefix = snakeCase(name).dropFirst().uppercased()
+        return numbers[prefix + snakeCase(text).uppercased()] ?? numbers[prefix + "_" + text]
     }
 }
 

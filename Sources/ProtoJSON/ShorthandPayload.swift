@@ -3,6 +3,8 @@ import RaftoralTransport
 /// A payload of Temporal's API, for which its JSON value may stand (temporalio/proposals, api/http-api.md, "Payload Formatting").
 struct ShorthandPayload {
     private static let messageTypeName = "_protoMessageType"
+    /// Entries of `metadata` up to which an object in JSON is read as a payload in its full form.
+    private static let metadataCountMax = 256
 
     private var metadata: [(name: String, value: ArraySlice<UInt8>)] = []
     private var data: ArraySlice<UInt8> = []
@@ -16,9 +18,9 @@ struct ShorthandPayload {
     // MARK: From JSON
 
     /// Any value is a payload.
-    init(reading reader: inout JSONReader) throws(JSONFailure) {
+    init(reading reader: inout JSONReader, needsData: Bool) throws(JSONFailure) {
         var attempt = reader
-        if let full = Self(readingFullForm: &attempt) {
+        if let full = Self(readingFullForm: &attempt, needsData: needsData) {
             (self, reader) = (full, attempt)
             return
         }
@@ -42,27 +44,28 @@ struct ShorthandPayload {
     }
 
     /// Nil unless it is an object of only `metadata`, with an encoding, and `data`, all in base64. A null needs no data.
-    private init?(readingFullForm reader: inout JSONReader) {
+    private init?(readingFullForm reader: inout JSONReader, needsData: Bool = true) {
         var hasData = false
         do throws(JSONFailure) {
             guard try reader.kind() == .object else { return nil }
             try reader.beginObject()
             while let name = try reader.nextName() {
-                if name == "data", let bytes = Base64.decode(eitherAlphabet: try reader.string()) {
+                if name == "data", !hasData, let bytes = Base64.decode(eitherAlphabet: try reader.string()) {
                     (data, hasData) = (bytes[...], true)
                     continue
                 }
-                guard name == "metadata" else { return nil }
+                guard name == "metadata", metadata.isEmpty else { return nil }
                 try reader.beginObject()
                 while let key = try reader.nextName() {
                     guard let bytes = Base64.decode(eitherAlphabet: try reader.string()) else { return nil }
+                    guard metadata.count < Self.metadataCountMax else { return nil }
                     metadata.append((key, bytes[...]))
                 }
             }
         } catch {
             return nil
         }
-        guard let encoding = text("encoding"), hasData || encoding == "binary/null" else { return nil }
+        guard let encoding = text("encoding"), hasData || !needsData || encoding == "binary/null" else { return nil }
     }
 
     func write(to output: inout WireOutput) {

@@ -3,14 +3,23 @@ import RaftoralTransport
 
 /// Makes encoded messages of JSON and JSON of encoded messages, by their descriptors.
 package struct Transcoder {
+    /// Where a JSON value stands for a payload.
+    package enum ShorthandReading {
+        /// Unless it has the `metadata` and the `data` of a payload.
+        case always
+        /// Unless it has the `metadata` of a payload: an answer in full form leaves out empty `data`, and may be sent back.
+        case withoutMetadata
+        case never
+    }
+
     /// The JSON of one answer.
-    static let answerByteCountMax = 64 << 20
+    static let answerJSONByteCountMax = 64 << 20
 
     private let schema: Schema
     /// Of a request, as protobuf.
     private let requestByteCountMax: Int
+    package var shorthandReading = ShorthandReading.always
     /// JSON values stand for Temporal's payloads.
-    package var readsShorthand = true
     package var writesShorthand = true
     package var isPretty = false
 
@@ -35,47 +44,67 @@ package struct Transcoder {
 
     private func encoder(of json: ArraySlice<UInt8>) -> JSONToMessage {
         JSONToMessage(
-            schema: schema, readsShorthand: readsShorthand, byteCountMax: requestByteCountMax, reader: JSONReader(json))
+            schema: schema, shorthand: shorthandReading, byteCountMax: requestByteCountMax, reader: JSONReader(json))
     }
 
-    /// Gives a field the value that a URL has for it, or adds it to a repeated one. Does nothing if there is no such field.
-    /// - Parameter path: such as `execution.runId`.
-    package func set(_ path: String, to text: [UInt8], in message: inout [UInt8], _ type: MessageType)
-        throws(JSONFailure)
+    /// The message with the fields that a URL gives. They replace those of the message; repeated ones are added. A name that
+    /// no field has is ignored, as at Temporal.
+    /// - Parameter fields: with names such as `execution.runId`.
+    package func setting(_ fields: [(name: String, value: [UInt8])], in message: [UInt8], _ type: MessageType)
+        throws(JSONFailure) -> [UInt8]
     {
-        guard let fields = type.fields(at: path), let last = fields.last else { return }
-        guard fields.count <= MessageToJSON.depthMax, !fields.dropLast().contains(where: \.isRepeated),
-            last.mapFields == nil
-        else { throw JSONFailure("a URL cannot set this field").within(path) }
-        do {
-            message = Self.merging(try encoder(of: []).encode(text: text, as: last), at: fields[...], in: message[...])
-        } catch {
-            throw error.within(path)
+        var (overlay, seen) = ([UInt8](), Set<[UInt64]>())
+        for (name, text) in fields {
+            guard let path = type.fields(at: name), let last = path.last else { continue }
+            do throws(JSONFailure) {
+                guard path.count <= MessageToJSON.depthMax, !path.dropLast().contains(where: \.isRepeated),
+                    last.mapFields == nil
+                else { throw JSONFailure("a URL cannot set this field") }
+                guard last.isRepeated || seen.insert(path.map(\.number)).inserted else {
+                    throw JSONFailure("the URL gives it twice")
+                }
+                var output = WireOutput()
+                output.append(try encoder(of: []).encode(text: text, as: last)[...])
+                for field in path.dropLast().reversed() { output.wrap(from: 0, as: field.number) }
+                overlay = Self.merging(output.bytes[...], into: overlay[...], type)
+            } catch {
+                throw error.within(name)
+            }
         }
+        return overlay.isEmpty ? message : Self.merging(overlay[...], into: message[...], type)
     }
 
-    /// Leaves one occurrence of each field of the path, because the check of requests refuses more.
-    private static func merging(_ encoded: [UInt8], at path: ArraySlice<FieldType>, in message: ArraySlice<UInt8>)
+    /// Leaves one occurrence of each field that is not repeated, because the check of requests refuses more.
+    private static func merging(_ overlay: ArraySlice<UInt8>, into message: ArraySlice<UInt8>, _ type: MessageType)
         -> [UInt8]
     {
-        guard let field = path.first else { return encoded }
-        guard !field.isRepeated else { return Array(message) + encoded }
-        var (output, inner) = (WireOutput(), ArraySlice<UInt8>())
-        var (fields, rest) = (ProtobufFields(message), message)
-        while let (number, value) = try? fields.next() {
-            if number == field.number {
-                inner = value.bytes
-            } else {
-                output.append(rest.dropLast(fields.leftByteCount))
-            }
-            rest = rest.suffix(fields.leftByteCount)
+        let field = { (number: UInt64) in type.place(of: number).map { type.fields[$0] } }
+        let added = encodedFields(of: overlay)
+        let replacing = Set(added.map(\.number).filter { field($0)?.isRepeated == false })
+        var (output, replaced) = (WireOutput(), [UInt64: ArraySlice<UInt8>]())
+        for old in encodedFields(of: message) {
+            if replacing.contains(old.number) { replaced[old.number] = old.content } else { output.append(old.whole) }
         }
-        if path.count == 1 {
-            output.append(encoded[...])
-        } else {
-            output.bytes(field.number, merging(encoded, at: path.dropFirst(), in: inner)[...])
+        for new in added {
+            if let old = replaced[new.number], let inner = field(new.number)?.message, inner.form == .plain {
+                output.bytes(new.number, merging(new.content, into: old, inner)[...])
+            } else {
+                output.append(new.whole)
+            }
         }
         return output.bytes
+    }
+
+    private static func encodedFields(of message: ArraySlice<UInt8>)
+        -> [(number: UInt64, content: ArraySlice<UInt8>, whole: ArraySlice<UInt8>)]
+    {
+        var found: [(number: UInt64, content: ArraySlice<UInt8>, whole: ArraySlice<UInt8>)] = []
+        var (fields, rest) = (ProtobufFields(message), message)
+        while let (number, value) = try? fields.next() {
+            found.append((number, value.bytes, rest.dropLast(fields.leftByteCount)))
+            rest = rest.suffix(fields.leftByteCount)
+        }
+        return found
     }
 
     // MARK: Answers
@@ -84,7 +113,7 @@ package struct Transcoder {
         var decoder = decoder()
         try decoder.message(message[...], type)
         guard !decoder.writer.isFull else {
-            throw JSONFailure("it has more than \(Self.answerByteCountMax) bytes: ask for a smaller page")
+            throw JSONFailure("it has more than \(Self.answerJSONByteCountMax) bytes: ask for a smaller page")
         }
         return decoder.writer.bytes + [0x0A]
     }
@@ -113,7 +142,7 @@ package struct Transcoder {
     private func decoder() -> MessageToJSON {
         MessageToJSON(
             schema: schema, writesShorthand: writesShorthand,
-            writer: JSONWriter(isPretty: isPretty, byteCountMax: Self.answerByteCountMax))
+            writer: JSONWriter(isPretty: isPretty, byteCountMax: Self.answerJSONByteCountMax))
     }
 }
 

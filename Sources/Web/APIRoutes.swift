@@ -86,14 +86,3 @@ struct APIRoutes: Sendable {
         return bindings
     }
 }
-
-extension Transcoder {
-    /// The path overrides the query, and that the body. As at Temporal, a parameter that names no field is ignored.
-    func request(_ type: MessageType, _ match: APIRoutes.Match, _ target: RequestTarget, body: [UInt8])
-        throws(JSONFailure) -> [UInt8]
-    {
-        var message = match.hasBody ? try self.message(type, json: body) : []
-        for (name, value) in target.parameters + match.bindings { try set(name, to: value, in: &message, type) }
-        return message
-    }
-}

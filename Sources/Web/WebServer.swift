@@ -80,7 +80,8 @@ package final class WebServer {
         transcoder.isPretty = target.has("pretty") || options("accept").contains("pretty")
         transcoder.writesShorthand =
             !target.has("noPayloadShorthand") && !options("accept").contains("no-payload-shorthand")
-        transcoder.readsShorthand = !options("content-type").contains("no-payload-shorthand")
+        if !transcoder.writesShorthand { transcoder.shorthandReading = .withoutMetadata }
+        if options("content-type").contains("no-payload-shorthand") { transcoder.shorthandReading = .never }
         return transcoder
     }
 
@@ -93,7 +94,10 @@ package final class WebServer {
             // A call that the node does not serve has no descriptors, and the router says what is missing.
             guard let type = match.method.request else { return router.receive(call, of: method, request: []) }
             do throws(JSONFailure) {
-                let request = try transcoder.request(type, match, target, body: body)
+                // The path overrides the query, and that the body.
+                var request = match.hasBody ? try transcoder.message(type, json: body) : []
+                request = try transcoder.setting(target.parameters, in: request, type)
+                request = try transcoder.setting(match.bindings, in: request, type)
                 if method.isChange { logChange(call, by: caller, request, type) }
                 router.receive(call, of: method, request: request)
             } catch {

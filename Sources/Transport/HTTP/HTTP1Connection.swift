@@ -25,7 +25,7 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     private var phase = Phase.undecided
     private var exchange: HTTPExchange?
     private var framing = HTTP1RequestReader.Framing()
-    /// The reader has come to the end of the current request.
+    /// The reader has read all of the current request.
     private var isRequestRead = false
     private var unread: [UInt8] = []
     /// What the context counts as the memory of this call, and as unsent.
@@ -212,6 +212,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
         switch phase {
         case .answering, .closed: break
         case .idle: abort()
+        // Some clients send an empty line after a body (RFC 9112 §2.2).
+        case .head where reader.bufferedByteCount == 0: abort()
         case .undecided:
             context.counters.timeoutCount += 1
             abort()

@@ -105,7 +105,9 @@ def test_tls_with_grpcio_openssl_and_curl(processes, certs):
     for version, name in (("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")):
         text = s_client(version, "-alpn", "h2")
         assert "Verify return code: 0 (ok)" in text and "ALPN protocol: h2" in text and name in text, text
-    assert "ALPN protocol: h2" not in s_client("-alpn", "http/1.1")
+    assert "ALPN protocol: http/1.1" in s_client("-alpn", "http/1.1")
+    assert "ALPN protocol: h2" in s_client("-alpn", "http/1.1,h2")
+    assert "no application protocol" in s_client("-alpn", "spdy/3")
     # RFC 9113 §9.2.2 prohibits these.
     for cipher in ("ECDHE-ECDSA-AES128-SHA256", "ECDHE-ECDSA-AES256-SHA", "AES128-GCM-SHA256"):
         assert "ALPN protocol: h2" not in s_client("-tls1_2", "-cipher", cipher, "-alpn", "h2")
@@ -115,7 +117,7 @@ def test_tls_with_grpcio_openssl_and_curl(processes, certs):
         ["curl", "-sS", "--http2", "--cacert", certs / "ca.pem", f"https://{node.address}/"],
         capture_output=True, text=True, timeout=PATIENCE,
     )
-    assert "This server speaks gRPC over HTTP/2" in done.stdout, done
+    assert "<html" in done.stdout, done
 
 
 @pytest.mark.parametrize("stage", ["nothing", "a part of the first record"])

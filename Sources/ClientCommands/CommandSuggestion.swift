@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftoralBase
 
 /// Without this, a mistyped command would be taken for an argument of 'serve', which asks for an address.
 package enum CommandSuggestion {
@@ -11,7 +12,7 @@ package enum CommandSuggestion {
             command.configuration.subcommands.map { (word: name($0), path: "\(name(command)) \(name($0))") }
         }
         let all = names.map { (word: $0, path: $0) } + nested
-        let near = all.filter { distance($0.word, word) <= min(2, word.count / 3) }.map { "'raftoral \($0.path)'" }
+        let near = all.filter { nearest(to: word, among: [$0.word]) != nil }.map { "'raftoral \($0.path)'" }
         let hint =
             near.isEmpty
             ? "The commands are \(names.joined(separator: ", "))." : "Is it \(near.joined(separator: " or "))?"
@@ -30,28 +31,10 @@ package enum CommandSuggestion {
 
     /// The name of which `word` is most likely a misspelling.
     package static func nearest(to word: String, among names: [String]) -> String? {
-        guard word.count <= 64 else { return nil }
-        let near = names.filter { distance($0, word) <= min(2, word.count / 3) || $0.sorted() == word.sorted() }
-        return near.min { distance($0, word) < distance($1, word) }
+        word.closest(among: names, mistakeCountMax: min(2, word.count / 3))
     }
 
     private static func name(_ command: any ParsableCommand.Type) -> String { command._commandName }
-
-    /// Letters to add, drop or change (Levenshtein).
-    private static func distance(_ one: String, _ other: String) -> Int {
-        let other = Array(other.prefix(64))
-        var row = Array(0...other.count)
-        for (index, letter) in one.enumerated() {
-            var previous = row[0]
-            row[0] = index + 1
-            for slot in other.indices {
-                let changed = previous + (letter == other[slot] ? 0 : 1)
-                previous = row[slot + 1]
-                row[slot + 1] = min(changed, previous + 1, row[slot] + 1)
-            }
-        }
-        return row[other.count]
-    }
 }
 
 extension String {

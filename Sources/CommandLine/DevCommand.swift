@@ -85,7 +85,7 @@ struct DevOptions: ParsableArguments {
     func run() throws {
         guard nodes > 1 else { return try ServerProcess.run(try settings()) }
         let logging = ["--log-level=\(try level().rawValue)", "--log-format=\(try settings().logFormat.rawValue)"]
-        try LocalCluster.run(addresses: try addresses(), folder: folder, flags: resources.flags + logging)
+        try LocalCluster.run(addresses: try addresses(), folder: folder, flags: resources.flags + http.flags + logging)
     }
 
     private func addresses() throws -> [HostPort] {

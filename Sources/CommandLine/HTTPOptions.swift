@@ -20,6 +20,8 @@ struct HTTPOptions: ParsableArguments {
         }
     }
 
+    var flags: [String] { (noHTTP ? ["--no-http"] : []) + httpHost.map { "--http-host=\($0)" } }
+
     func apply(to configuration: inout NodeConfiguration) {
         configuration.servesHTTP = !noHTTP
         configuration.httpHosts = httpHost

@@ -79,7 +79,7 @@ def test_the_program_of_the_readme_prints_what_its_session_shows(processes):
     node = processes.node("--bootstrap").wait_until_running()
     hello = launch(processes, "hello.py", node.address)
     assert hello.wait() == 0, hello.err.text
-    session = re.search(r"hello\.py &\n(.*)\n\$ kill .*\n(.*)\n", (REPOSITORY / "README.md").read_text())
+    session = re.search(r"hello\.py &\n(.*)\n\$ kill .*\n✓ .*\n(.*)\n", (REPOSITORY / "README.md").read_text())
     assert hello.out.text.splitlines() == list(session.groups())
 
 

@@ -3,7 +3,7 @@ import RaftoralMessages
 /// What has happened since this node started, for operators.
 package struct NodeHistory {
     /// Elections and changes of members that a node remembers for its page.
-    private static let eventCountMax = 30
+    private static let rememberedEventCountMax = 30
 
     /// The oldest first.
     package private(set) var events: [ClusterEvent] = []
@@ -11,7 +11,7 @@ package struct NodeHistory {
     package internal(set) var backupMilliseconds: Int64 = 0
 
     mutating func add(_ text: String, at milliseconds: Int64) {
-        if events.count == Self.eventCountMax { events.removeFirst() }
+        if events.count == Self.rememberedEventCountMax { events.removeFirst() }
         events.append(ClusterEvent(milliseconds: milliseconds, text: text))
     }
 }

@@ -3,12 +3,132 @@
 
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
+static const uint8_t file_style_css[] = {
+#embed "files/style.css"
+};
+
 static const uint8_t file_index_html[] = {
 #embed "files/index.html"
 };
 
+static const uint8_t file_actions_js[] = {
+#embed "files/actions.js"
+};
+
+static const uint8_t file_api_js[] = {
+#embed "files/api.js"
+};
+
+static const uint8_t file_batches_js[] = {
+#embed "files/batches.js"
+};
+
+static const uint8_t file_bulk_js[] = {
+#embed "files/bulk.js"
+};
+
+static const uint8_t file_cluster_js[] = {
+#embed "files/cluster.js"
+};
+
+static const uint8_t file_dialog_js[] = {
+#embed "files/dialog.js"
+};
+
+static const uint8_t file_dom_js[] = {
+#embed "files/dom.js"
+};
+
+static const uint8_t file_format_js[] = {
+#embed "files/format.js"
+};
+
+static const uint8_t file_main_js[] = {
+#embed "files/main.js"
+};
+
+static const uint8_t file_overview_js[] = {
+#embed "files/overview.js"
+};
+
+static const uint8_t file_parts_js[] = {
+#embed "files/parts.js"
+};
+
+static const uint8_t file_payloads_js[] = {
+#embed "files/payloads.js"
+};
+
+static const uint8_t file_queues_js[] = {
+#embed "files/queues.js"
+};
+
+static const uint8_t file_run_js[] = {
+#embed "files/run.js"
+};
+
+static const uint8_t file_schedules_js[] = {
+#embed "files/schedules.js"
+};
+
+static const uint8_t file_sign_in_js[] = {
+#embed "files/sign-in.js"
+};
+
+static const uint8_t file_steps_js[] = {
+#embed "files/steps.js"
+};
+
+static const uint8_t file_timeline_js[] = {
+#embed "files/timeline.js"
+};
+
+static const uint8_t file_visit_js[] = {
+#embed "files/visit.js"
+};
+
+static const uint8_t file_workflows_js[] = {
+#embed "files/workflows.js"
+};
+
+static const uint8_t file_icon_down_svg[] = {
+#embed "files/icon-down.svg"
+};
+
+static const uint8_t file_icon_warning_svg[] = {
+#embed "files/icon-warning.svg"
+};
+
+static const uint8_t file_icon_well_svg[] = {
+#embed "files/icon-well.svg"
+};
+
 static const raftoral_page_file files[] = {
+    {"style.css", file_style_css, sizeof file_style_css},
     {"index.html", file_index_html, sizeof file_index_html},
+    {"actions.js", file_actions_js, sizeof file_actions_js},
+    {"api.js", file_api_js, sizeof file_api_js},
+    {"batches.js", file_batches_js, sizeof file_batches_js},
+    {"bulk.js", file_bulk_js, sizeof file_bulk_js},
+    {"cluster.js", file_cluster_js, sizeof file_cluster_js},
+    {"dialog.js", file_dialog_js, sizeof file_dialog_js},
+    {"dom.js", file_dom_js, sizeof file_dom_js},
+    {"format.js", file_format_js, sizeof file_format_js},
+    {"main.js", file_main_js, sizeof file_main_js},
+    {"overview.js", file_overview_js, sizeof file_overview_js},
+    {"parts.js", file_parts_js, sizeof file_parts_js},
+    {"payloads.js", file_payloads_js, sizeof file_payloads_js},
+    {"queues.js", file_queues_js, sizeof file_queues_js},
+    {"run.js", file_run_js, sizeof file_run_js},
+    {"schedules.js", file_schedules_js, sizeof file_schedules_js},
+    {"sign-in.js", file_sign_in_js, sizeof file_sign_in_js},
+    {"steps.js", file_steps_js, sizeof file_steps_js},
+    {"timeline.js", file_timeline_js, sizeof file_timeline_js},
+    {"visit.js", file_visit_js, sizeof file_visit_js},
+    {"workflows.js", file_workflows_js, sizeof file_workflows_js},
+    {"icon-down.svg", file_icon_down_svg, sizeof file_icon_down_svg},
+    {"icon-warning.svg", file_icon_warning_svg, sizeof file_icon_warning_svg},
+    {"icon-well.svg", file_icon_well_svg, sizeof file_icon_well_svg},
 };
 
 const raftoral_page_file *raftoral_page_files(size_t *count) {

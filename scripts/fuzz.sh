@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 targets=("$@")
-((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log filters schedules)
+((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log filters schedules http1 json)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
 scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||

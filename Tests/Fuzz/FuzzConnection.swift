@@ -51,6 +51,20 @@ final class FuzzConnection: Connection, Clock, Turns {
         frames.withUnsafeBytes { serve($0, limits) }
     }
 
+    /// Requests of HTTP/1.1. The first byte says whether the bytes continue a head or a body, and in which pieces they come.
+    static func serveHTTP1(_ bytes: UnsafeRawBufferPointer) {
+        guard let first = bytes.first else { return }
+        let line = "POST /e HTTP/1.1\r\nHost: h\r\n"
+        let starts = ["", line, line + "Transfer-Encoding: chunked\r\n\r\n", line + "Content-Length: 2\r\n\r\n"]
+        let all = Array(starts[Int(first & 3)].utf8) + bytes.dropFirst()
+        let size = 1 + Int(first >> 2) * Int(first >> 2)
+        var limits = WireLimits()
+        limits.messageByteCountMax = 1 << 10
+        limits.headerListByteCountMax = 1 << 10
+        let reads = stride(from: 0, to: all.count, by: size).map { Array(all[$0..<min($0 + size, all.count)]) }
+        serve(reads: reads, limits)
+    }
+
     /// On stream 1.
     private static func frame(_ type: UInt8, flags: UInt8, _ payload: [UInt8]) -> [UInt8] {
         let count = withUnsafeBytes(of: UInt32(payload.count).bigEndian) { Array($0.dropFirst()) }
@@ -58,6 +72,10 @@ final class FuzzConnection: Connection, Clock, Turns {
     }
 
     private static func serve(_ bytes: UnsafeRawBufferPointer, _ limits: WireLimits) {
+        serve(reads: [preface, Array(bytes[..<(bytes.count / 2)]), Array(bytes[(bytes.count / 2)...])], limits)
+    }
+
+    private static func serve(reads: [[UInt8]], _ limits: WireLimits) {
         let connection = FuzzConnection()
         let server = GRPCServer(clock: connection, turns: connection, limits: limits)
         server.unary("/e/U") { call, request in call.respond(request) }
@@ -65,13 +83,22 @@ final class FuzzConnection: Connection, Clock, Turns {
             stream.onMessage = { message in if !stream.send(message) { stream.isReadingPaused = true } }
             stream.onHalfClose = { stream.finish() }
         }
+        server.serveHTTP = { exchange in
+            precondition(exchange.head.target.count <= limits.headerListByteCountMax)
+            // Some are refused before their body, and some are never answered.
+            if exchange.head.method == "PUT" { return exchange.respond(HTTPResponse(status: 403, fields: [])) }
+            exchange.readBody { body in
+                precondition(body.count <= limits.messageByteCountMax)
+                if exchange.head.method == "DELETE" { return }
+                exchange.respond(HTTPResponse(status: 200, fields: [], body: body))
+            }
+        }
         server.accept(connection)
         connection.turn()
-        preface.withUnsafeBytes { connection.read($0) }
-        connection.read(UnsafeRawBufferPointer(rebasing: bytes[..<(bytes.count / 2)]))
-        connection.read(UnsafeRawBufferPointer(rebasing: bytes[(bytes.count / 2)...]))
+        for bytes in reads { bytes.withUnsafeBytes { connection.read($0) } }
         connection.close()
         connection.turn()
+        precondition(server.connectionCount == 0 && server.openCallCount == 0, "nothing outlives its connection")
     }
 
     private var requests: [Request] = []

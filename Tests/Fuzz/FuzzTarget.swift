@@ -20,7 +20,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 }
 
 enum FuzzTarget: String, CaseIterable {
-    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters, schedules
+    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters, schedules, http1, json
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -44,6 +44,8 @@ enum FuzzTarget: String, CaseIterable {
         case .log: decodeLog(bytes)
         case .filters: FuzzFilters.search(bytes)
         case .schedules: FuzzSchedules.read(bytes)
+        case .http1: FuzzConnection.serveHTTP1(bytes)
+        case .json: FuzzJSON.transcode(bytes)
         }
     }
 }

@@ -1,6 +1,7 @@
 """HTTP/1.1 and HTTP/2 on a node's port: framing, limits, slow and leaving callers, the end of a node."""
 
 import base64
+import contextlib
 import json
 import random
 import signal
@@ -8,7 +9,7 @@ import subprocess
 
 import pytest
 from http_client import GET, NAMESPACE, PUT, START, Raw, call, handled, head, metric
-from nodes import PATIENCE, Processes, wait_for
+from nodes import PATIENCE, Processes, many_descriptors, wait_for
 
 INFO = "/api/v1/system-info"
 HISTORY = "/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistory"
@@ -167,3 +168,16 @@ def test_without_a_majority_calls_fail_and_the_page_stays(processes):
         assert waiting.answer()[0] == 503
     assert call(survivor, "POST", "/api/rpc/raftoral.ClusterService/Status")["nodeId"] == "1"
     assert curl(survivor, "/").endswith(b"200 1.1")
+
+
+def test_idle_connections_make_room_and_a_waiting_one_stays(processes):
+    few_descriptors = ("prlimit", "--nofile=512:512")
+    node = processes.node("--bootstrap", "--admin-address", "127.0.0.1:0", prefix=few_descriptors).wait_until_running()
+    with contextlib.ExitStack() as stack:
+        begun = stack.enter_context(Raw(node, head("POST", GET, "Content-Length: 11", "Expect: 100-continue")))
+        assert begun.answer()[0] == 100
+        for _ in range(many_descriptors(600)):
+            assert stack.enter_context(Raw(node, head("GET", INFO))).answer()[0] == 200
+        assert node.status().node_id == 1 and metric(node, "raftoral_wire_connections_evicted_total") > 0
+        begun.socket.sendall(b'{"key":"k"}')
+        assert begun.answer()[0] == 200

@@ -179,6 +179,23 @@ def test_start_query_update_and_signal(tab, player, by):
     tab.shows(f'["it\'s, $HOME",{LARGE}]', within=tab.main.locator(".outcome"))
 
 
+def test_a_second_try_after_a_lost_answer_acts_once(tab, player):
+    def lose_answer(route):
+        route.fetch()
+        route.abort()
+
+    player.run()
+    tab.expects_refusals = True
+    tab.open("run", id=player.name)
+    tab.page.route(re.compile("/SignalWorkflowExecution"), lose_answer, times=1)
+    tab.begin("Signal", name="pay")
+    tab.confirm()
+    tab.shows("The action may have taken effect", within=tab.dialog)
+    tab.confirm()
+    expect(tab.dialog).to_be_hidden()
+    assert sum(event.HasField("workflow_execution_signaled_event_attributes") for event in player.history().history.events) == 1
+
+
 def test_the_call_stack_is_shown(tab):
     tab.open("run", id="waits-for-signal")
     tab.begin("Call stack")
@@ -234,6 +251,13 @@ def test_an_activity_is_retried_now_paused_and_unpaused(tab, player, by):
     assert player.describe().pending_activities[0].pause_info.manual.reason == "the bank is closed"
     tab.confirm(by)
     assert player.activity_task().attempt == 2
+
+    player.call("PauseActivityExecution", workflow_id=player.name, activity_id="a")
+    tab.open("workflows", q=player.name)
+    tab.main.get_by_label("Select this page").check()
+    tab.begin("Unpause", reason="the bank is open")
+    tab.confirm(by)
+    player.until(lambda found: not found.pending_activities[0].paused, "DescribeWorkflowExecution", execution=player.execution)
 
 
 @by_both

@@ -12,13 +12,13 @@ package struct StatusCommand: ClientCommand {
             """)
 
     @OptionGroup package var options: ClientOptions
-    @OptionGroup var scope: NamespaceOption
+    @Option(name: .shortAndLong, help: "Only this namespace.") var namespace: String = ""
 
     package init() {}
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
         let overview = try await client.call(
-            GetOverviewRequest(namespace: scope.namespace, allNamespaces: scope.namespace.isEmpty))
+            GetOverviewRequest(namespace: namespace, allNamespaces: namespace.isEmpty))
         if options.output == .json { Console.json(StatusView(overview)) } else { show(overview) }
         if overview.health != .well { throw ClientFailure("", overview.health == .down ? .unavailable : .failed) }
     }

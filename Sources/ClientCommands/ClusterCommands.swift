@@ -43,8 +43,8 @@ package enum ClusterCommands {
                 for group in asked.groups { rows.append(row(member, group, own: own, asked)) }
             }
             let hasLeaders = asked.groups.allSatisfy { $0.leaderNodeID != .none }
-            Console.show(asked.verdict(answering: answering, hasLeader: hasLeaders).verdict)
-            Console.show("cluster \(asked.clusterID), asked node \(asked.nodeID) at \(asked.address)")
+            let verdict = asked.verdict(answering: answering, hasLeader: hasLeaders).verdict
+            Console.show("cluster \(asked.clusterID), asked node \(asked.nodeID) at \(asked.address): \(verdict)")
             Console.table(
                 ["ID", "ADDRESS", "GROUP", "ROLE", "MEMBER", "LAST CONTACT", "TERM", "APPLIED", "DIGEST"], rows)
             problems.print()

@@ -172,7 +172,7 @@ def test_addresses_are_refused_with_a_reason(processes, text, reason):
 
 def test_mistyped_commands_are_named(processes):
     for words, hint in [
-        (("status",), "'raftoral cluster status'"),
+        (("members",), "'raftoral cluster members'"),
         (("workflows", "list"), "'raftoral workflow'"),
         (("start",), "'raftoral workflow start'"),
         (("whatever",), "The commands are serve, workflow"),

@@ -183,7 +183,7 @@ def test_status_names_the_nodes_to_bring_back(processes):
     second.end()
     out = wait_for("a warning", lambda: status(1))
     assert "2 of 3 nodes answer. The next loss stops the cluster." in out and f"at {second.address}" in out
-    assert processes.run("cluster", "status", "--address", first.address)[1].startswith("2 of 3 nodes answer.")
+    assert "2 of 3 nodes answer." in processes.run("cluster", "status", "--address", first.address)[1].splitlines()[0]
     # A frozen node neither answers nor refuses.
     leader.send(signal.SIGSTOP)
     out = wait_for("no majority", lambda: status(4))

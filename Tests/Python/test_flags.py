@@ -93,7 +93,7 @@ def test_workflow_commands(cluster, processes):
     code, out, _ = run(processes, node, "workflow", "list", "--output", "json")
     assert code == 0 and "by-hand" in [w["workflowID"] for w in json.loads(out)["workflows"]]
     code, out, _ = run(processes, node, "workflow", "list")
-    assert code == 0 and out.splitlines()[0].split() == ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS"]
+    assert code == 0 and out.splitlines()[0].split() == ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS", "AGE", "WAITS", "FOR"]
     code, out, _ = run(processes, node, "workflow", "describe", "by-hand", "--output", "json")
     assert code == 0 and [c["position"] for c in json.loads(out)["checkpoints"]] == list(range(30))
     code, out, _ = run(processes, node, "workflow", "describe", "by-hand")

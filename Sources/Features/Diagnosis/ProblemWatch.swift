@@ -12,6 +12,11 @@ final class ProblemWatch: GroupService {
     /// Problems that one check logs as new, and as over. The others follow with the next check.
     private static let lineCountMax = 8
 
+    /// Changed runs that a check for stuck workflows has stored before their time. With more, it waits for the next batch.
+    private static let storedRunCountMax = 256
+    /// Checks for stuck workflows in a row that are left out for that reason.
+    private static let skippedCheckCountMax: UInt64 = 5
+
     private unowned let workflows: Workflows
     private var checkAt: Nanoseconds = 0
     private var check: Cancellation?
@@ -24,7 +29,10 @@ final class ProblemWatch: GroupService {
     func reconcile(now: Nanoseconds) {
         guard now >= checkAt, check == nil else { return }
         let node = workflows.node
-        checkAt = now + .milliseconds(node.limits.node.problemCheckMilliseconds)
+        let interval = Nanoseconds.milliseconds(node.limits.node.problemCheckMilliseconds)
+        let isOverdue = now - checkAt >= Self.skippedCheckCountMax * interval
+        guard isOverdue || workflows.engine.cache.changedCount <= Self.storedRunCountMax else { return }
+        checkAt = now + interval
         guard workflows.group.isLeader else {
             (logged, metrics) = ([:], WaitMetrics())
             return

@@ -160,7 +160,7 @@ class Growth:
             self.report(f"the overview of {2 * half:,} running runs, longest of 20 (ms)", max(milliseconds() for _ in range(20)), 200)
             with ThreadPoolExecutor(1) as pool:
                 load = pool.submit(Grown, self.generator, node, "ended", self.scaled(10_000), *SMALL, "-R", 500, "-x", "load")
-                self.report("… while 500 workflows a second run", max(milliseconds() for _ in range(50)), 200)
+                self.report("… while 500 workflows a second run, whose batch it waits for", max(milliseconds() for _ in range(50)))
                 load.result()
 
     def entities(self) -> None:

@@ -23,7 +23,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-page bench-workflows kills-temporal kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list
@@ -130,10 +130,6 @@ bench-cluster: build ## replicated writes, reads, failover and start, compared w
 
 bench-durability: build ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk)
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/durability.py
-
-bench-page: build ## how long the page takes to open a history of 50,000 events
-	@scripts/deps.sh chromium
-	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/page.py
 
 bench-growth: build ## millions of runs: memory, lists, retention (hours, 50 GiB of disk); ROWS="lists rates", SCALE=0.01, FORMER=PROGRAM
 	@scripts/deps.sh gcc libnghttp2-dev nghttp2-client

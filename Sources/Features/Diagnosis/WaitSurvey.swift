@@ -17,8 +17,8 @@ struct WaitSurvey {
     static let unpolledMillisecondsMax: Int64 = 10_000
     /// A task in a queue with workers, or a run that waits for a limit, is stuck after this time.
     static let queuedMillisecondsMax: Int64 = 60_000
-    /// Groups of waiting runs that one diagnosis looks at, of those that could be stuck, and of the others. A group is a workflow
-    /// type with a reason, a queue and a cause.
+    /// One diagnosis reads at most this many groups of runs that may be stuck, and as many other groups. The runs of a group have
+    /// the same workflow type, wait reason, task queue and cause.
     static let groupCountMax = 2_000
 
     let pollers: Pollers

@@ -45,6 +45,15 @@ extension Temporal.HistoryEvent.Attributes {
             .requestCancelExternalWorkflowExecutionInitiated
         case .requestCancelExternalWorkflowExecutionFailedEventAttributes: .requestCancelExternalWorkflowExecutionFailed
         case .externalWorkflowExecutionCancelRequestedEventAttributes: .externalWorkflowExecutionCancelRequested
+        case .nexusOperationScheduledEventAttributes: .nexusOperationScheduled
+        case .nexusOperationStartedEventAttributes: .nexusOperationStarted
+        case .nexusOperationCompletedEventAttributes: .nexusOperationCompleted
+        case .nexusOperationFailedEventAttributes: .nexusOperationFailed
+        case .nexusOperationCanceledEventAttributes: .nexusOperationCanceled
+        case .nexusOperationTimedOutEventAttributes: .nexusOperationTimedOut
+        case .nexusOperationCancelRequestedEventAttributes: .nexusOperationCancelRequested
+        case .nexusOperationCancelRequestCompletedEventAttributes: .nexusOperationCancelRequestCompleted
+        case .nexusOperationCancelRequestFailedEventAttributes: .nexusOperationCancelRequestFailed
         case .workflowExecutionUpdateAcceptedEventAttributes: .workflowExecutionUpdateAccepted
         case .workflowExecutionUpdateCompletedEventAttributes: .workflowExecutionUpdateCompleted
         case .workflowExecutionUpdateAdmittedEventAttributes: .workflowExecutionUpdateAdmitted

@@ -733,7 +733,103 @@ void   temporal__api__command__v1__protocol_message_command_attributes__free_unp
   assert(message->base.descriptor == &temporal__api__command__v1__protocol_message_command_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__command__v1__command__field_descriptors[17] =
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry         *message)
+{
+  static const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry init_value = TEMPORAL__API__COMMAND__V1__SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES__NEXUS_HEADER_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__init
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes         *message)
+{
+  static const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__get_packed_size
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack_to_buffer
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *
+       temporal__api__command__v1__schedule_nexus_operation_command_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *)
+     protobuf_c_message_unpack (&temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__free_unpacked
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init
+                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes         *message)
+{
+  static const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes init_value = TEMPORAL__API__COMMAND__V1__REQUEST_CANCEL_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__get_packed_size
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack_to_buffer
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *
+       temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *)
+     protobuf_c_message_unpack (&temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__free_unpacked
+                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor temporal__api__command__v1__command__field_descriptors[19] =
 {
   {
     "command_type",
@@ -928,6 +1024,30 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "schedule_nexus_operation_command_attributes",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Command__V1__Command, attributes_case),
+    offsetof(Temporal__Api__Command__V1__Command, schedule_nexus_operation_command_attributes),
+    &temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_cancel_nexus_operation_command_attributes",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Command__V1__Command, attributes_case),
+    offsetof(Temporal__Api__Command__V1__Command, request_cancel_nexus_operation_command_attributes),
+    &temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "user_metadata",
     301,
     PROTOBUF_C_LABEL_NONE,
@@ -952,19 +1072,21 @@ static const unsigned temporal__api__command__v1__command__field_indices_by_name
   9,   /* field[9] = record_marker_command_attributes */
   5,   /* field[5] = request_cancel_activity_task_command_attributes */
   8,   /* field[8] = request_cancel_external_workflow_execution_command_attributes */
+  17,   /* field[17] = request_cancel_nexus_operation_command_attributes */
   1,   /* field[1] = schedule_activity_task_command_attributes */
+  16,   /* field[16] = schedule_nexus_operation_command_attributes */
   12,   /* field[12] = signal_external_workflow_execution_command_attributes */
   11,   /* field[11] = start_child_workflow_execution_command_attributes */
   2,   /* field[2] = start_timer_command_attributes */
   13,   /* field[13] = upsert_workflow_search_attributes_command_attributes */
-  16,   /* field[16] = user_metadata */
+  18,   /* field[18] = user_metadata */
 };
 static const ProtobufCIntRange temporal__api__command__v1__command__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 17, 15 },
-  { 301, 16 },
-  { 0, 17 }
+  { 301, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor temporal__api__command__v1__command__descriptor =
 {
@@ -974,7 +1096,7 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__command__descriptor
   "Temporal__Api__Command__V1__Command",
   "temporal.api.command.v1",
   sizeof(Temporal__Api__Command__V1__Command),
-  17,
+  19,
   temporal__api__command__v1__command__field_descriptors,
   temporal__api__command__v1__command__field_indices_by_name,
   3,  temporal__api__command__v1__command__number_ranges,
@@ -2317,5 +2439,223 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__protocol_message_co
   temporal__api__command__v1__protocol_message_command_attributes__field_indices_by_name,
   1,  temporal__api__command__v1__protocol_message_command_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__command__v1__protocol_message_command_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.NexusHeaderEntry",
+  "NexusHeaderEntry",
+  "Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry",
+  "temporal.api.command.v1",
+  sizeof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry),
+  2,
+  temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__field_descriptors,
+  temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__field_indices_by_name,
+  1,  temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__field_descriptors[8] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_close_timeout",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, schedule_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_header",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, n_nexus_header),
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, nexus_header),
+    &temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_start_timeout",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, schedule_to_start_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_to_close_timeout",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes, start_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__command__v1__schedule_nexus_operation_command_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+  3,   /* field[3] = input */
+  5,   /* field[5] = nexus_header */
+  2,   /* field[2] = operation */
+  4,   /* field[4] = schedule_to_close_timeout */
+  6,   /* field[6] = schedule_to_start_timeout */
+  1,   /* field[1] = service */
+  7,   /* field[7] = start_to_close_timeout */
+};
+static const ProtobufCIntRange temporal__api__command__v1__schedule_nexus_operation_command_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes",
+  "ScheduleNexusOperationCommandAttributes",
+  "Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes",
+  "temporal.api.command.v1",
+  sizeof(Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes),
+  8,
+  temporal__api__command__v1__schedule_nexus_operation_command_attributes__field_descriptors,
+  temporal__api__command__v1__schedule_nexus_operation_command_attributes__field_indices_by_name,
+  1,  temporal__api__command__v1__schedule_nexus_operation_command_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__command__v1__schedule_nexus_operation_command_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__field_descriptors[1] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.command.v1.RequestCancelNexusOperationCommandAttributes",
+  "RequestCancelNexusOperationCommandAttributes",
+  "Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes",
+  "temporal.api.command.v1",
+  sizeof(Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes),
+  1,
+  temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__field_descriptors,
+  temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__field_indices_by_name,
+  1,  temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -814,6 +814,18 @@ void   temporal__api__common__v1__link__workflow__init
   static const Temporal__Api__Common__V1__Link__Workflow init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW__INIT;
   *message = init_value;
 }
+void   temporal__api__common__v1__link__activity__init
+                     (Temporal__Api__Common__V1__Link__Activity         *message)
+{
+  static const Temporal__Api__Common__V1__Link__Activity init_value = TEMPORAL__API__COMMON__V1__LINK__ACTIVITY__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__nexus_operation__init
+                     (Temporal__Api__Common__V1__Link__NexusOperation         *message)
+{
+  static const Temporal__Api__Common__V1__Link__NexusOperation init_value = TEMPORAL__API__COMMON__V1__LINK__NEXUS_OPERATION__INIT;
+  *message = init_value;
+}
 void   temporal__api__common__v1__link__init
                      (Temporal__Api__Common__V1__Link         *message)
 {
@@ -857,6 +869,63 @@ void   temporal__api__common__v1__link__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &temporal__api__common__v1__link__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__common__v1__callback__nexus__header_entry__init
+                     (Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry         *message)
+{
+  static const Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry init_value = TEMPORAL__API__COMMON__V1__CALLBACK__NEXUS__HEADER_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__callback__nexus__init
+                     (Temporal__Api__Common__V1__Callback__Nexus         *message)
+{
+  static const Temporal__Api__Common__V1__Callback__Nexus init_value = TEMPORAL__API__COMMON__V1__CALLBACK__NEXUS__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__callback__init
+                     (Temporal__Api__Common__V1__Callback         *message)
+{
+  static const Temporal__Api__Common__V1__Callback init_value = TEMPORAL__API__COMMON__V1__CALLBACK__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__callback__get_packed_size
+                     (const Temporal__Api__Common__V1__Callback *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__callback__pack
+                     (const Temporal__Api__Common__V1__Callback *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__callback__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Callback *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__Callback *
+       temporal__api__common__v1__callback__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__Callback *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__callback__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__callback__free_unpacked
+                     (Temporal__Api__Common__V1__Callback *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__callback__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 static const ProtobufCFieldDescriptor temporal__api__common__v1__duration__field_descriptors[2] =
@@ -2190,7 +2259,135 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__desc
   (ProtobufCMessageInit) temporal__api__common__v1__link__workflow__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__common__v1__link__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__activity__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__activity__field_indices_by_name[] = {
+  1,   /* field[1] = activity_id */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = run_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__activity__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__activity__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.Activity",
+  "Activity",
+  "Temporal__Api__Common__V1__Link__Activity",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__Activity),
+  3,
+  temporal__api__common__v1__link__activity__field_descriptors,
+  temporal__api__common__v1__link__activity__field_indices_by_name,
+  1,  temporal__api__common__v1__link__activity__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__activity__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__nexus_operation__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__NexusOperation, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__NexusOperation, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__NexusOperation, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__nexus_operation__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = operation_id */
+  2,   /* field[2] = run_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__nexus_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__nexus_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.NexusOperation",
+  "NexusOperation",
+  "Temporal__Api__Common__V1__Link__NexusOperation",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__NexusOperation),
+  3,
+  temporal__api__common__v1__link__nexus_operation__field_descriptors,
+  temporal__api__common__v1__link__nexus_operation__field_indices_by_name,
+  1,  temporal__api__common__v1__link__nexus_operation__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__nexus_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__field_descriptors[4] =
 {
   {
     "workflow_event",
@@ -2200,6 +2397,30 @@ static const ProtobufCFieldDescriptor temporal__api__common__v1__link__field_des
     offsetof(Temporal__Api__Common__V1__Link, variant_case),
     offsetof(Temporal__Api__Common__V1__Link, workflow_event),
     &temporal__api__common__v1__link__workflow_event__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link, variant_case),
+    offsetof(Temporal__Api__Common__V1__Link, activity),
+    &temporal__api__common__v1__link__activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Link, variant_case),
+    offsetof(Temporal__Api__Common__V1__Link, nexus_operation),
+    &temporal__api__common__v1__link__nexus_operation__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -2218,14 +2439,16 @@ static const ProtobufCFieldDescriptor temporal__api__common__v1__link__field_des
   },
 };
 static const unsigned temporal__api__common__v1__link__field_indices_by_name[] = {
-  1,   /* field[1] = workflow */
+  1,   /* field[1] = activity */
+  2,   /* field[2] = nexus_operation */
+  3,   /* field[3] = workflow */
   0,   /* field[0] = workflow_event */
 };
 static const ProtobufCIntRange temporal__api__common__v1__link__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 5, 1 },
-  { 0, 2 }
+  { 3, 1 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__common__v1__link__descriptor =
 {
@@ -2235,10 +2458,164 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__link__descriptor =
   "Temporal__Api__Common__V1__Link",
   "temporal.api.common.v1",
   sizeof(Temporal__Api__Common__V1__Link),
-  2,
+  4,
   temporal__api__common__v1__link__field_descriptors,
   temporal__api__common__v1__link__field_indices_by_name,
   2,  temporal__api__common__v1__link__number_ranges,
   (ProtobufCMessageInit) temporal__api__common__v1__link__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__callback__nexus__header_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__callback__nexus__header_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__common__v1__callback__nexus__header_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__callback__nexus__header_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Callback.Nexus.HeaderEntry",
+  "HeaderEntry",
+  "Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry),
+  2,
+  temporal__api__common__v1__callback__nexus__header_entry__field_descriptors,
+  temporal__api__common__v1__callback__nexus__header_entry__field_indices_by_name,
+  1,  temporal__api__common__v1__callback__nexus__header_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__callback__nexus__header_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__callback__nexus__field_descriptors[2] =
+{
+  {
+    "url",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Callback__Nexus, url),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Common__V1__Callback__Nexus, n_header),
+    offsetof(Temporal__Api__Common__V1__Callback__Nexus, header),
+    &temporal__api__common__v1__callback__nexus__header_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__callback__nexus__field_indices_by_name[] = {
+  1,   /* field[1] = header */
+  0,   /* field[0] = url */
+};
+static const ProtobufCIntRange temporal__api__common__v1__callback__nexus__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__callback__nexus__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Callback.Nexus",
+  "Nexus",
+  "Temporal__Api__Common__V1__Callback__Nexus",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Callback__Nexus),
+  2,
+  temporal__api__common__v1__callback__nexus__field_descriptors,
+  temporal__api__common__v1__callback__nexus__field_indices_by_name,
+  1,  temporal__api__common__v1__callback__nexus__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__callback__nexus__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__callback__field_descriptors[2] =
+{
+  {
+    "nexus",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Callback, nexus),
+    &temporal__api__common__v1__callback__nexus__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    100,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Common__V1__Callback, n_links),
+    offsetof(Temporal__Api__Common__V1__Callback, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__callback__field_indices_by_name[] = {
+  1,   /* field[1] = links */
+  0,   /* field[0] = nexus */
+};
+static const ProtobufCIntRange temporal__api__common__v1__callback__number_ranges[2 + 1] =
+{
+  { 2, 0 },
+  { 100, 1 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__callback__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Callback",
+  "Callback",
+  "Temporal__Api__Common__V1__Callback",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Callback),
+  2,
+  temporal__api__common__v1__callback__field_descriptors,
+  temporal__api__common__v1__callback__field_indices_by_name,
+  2,  temporal__api__common__v1__callback__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__callback__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1011,6 +1011,146 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__task_queue_type__descrip
   temporal__api__enums__v1__task_queue_type__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__callback_state__enum_values_by_number[7] =
+{
+  { "CALLBACK_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED", 0 },
+  { "CALLBACK_STATE_STANDBY", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_STANDBY", 1 },
+  { "CALLBACK_STATE_SCHEDULED", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_SCHEDULED", 2 },
+  { "CALLBACK_STATE_BACKING_OFF", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_BACKING_OFF", 3 },
+  { "CALLBACK_STATE_FAILED", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_FAILED", 4 },
+  { "CALLBACK_STATE_SUCCEEDED", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_SUCCEEDED", 5 },
+  { "CALLBACK_STATE_BLOCKED", "TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_BLOCKED", 6 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__callback_state__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__callback_state__enum_values_by_name[7] =
+{
+  { "CALLBACK_STATE_BACKING_OFF", 3 },
+  { "CALLBACK_STATE_BLOCKED", 6 },
+  { "CALLBACK_STATE_FAILED", 4 },
+  { "CALLBACK_STATE_SCHEDULED", 2 },
+  { "CALLBACK_STATE_STANDBY", 1 },
+  { "CALLBACK_STATE_SUCCEEDED", 5 },
+  { "CALLBACK_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__callback_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.CallbackState",
+  "CallbackState",
+  "Temporal__Api__Enums__V1__CallbackState",
+  "temporal.api.enums.v1",
+  7,
+  temporal__api__enums__v1__callback_state__enum_values_by_number,
+  7,
+  temporal__api__enums__v1__callback_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__callback_state__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__pending_nexus_operation_state__enum_values_by_number[5] =
+{
+  { "PENDING_NEXUS_OPERATION_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_UNSPECIFIED", 0 },
+  { "PENDING_NEXUS_OPERATION_STATE_SCHEDULED", "TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_SCHEDULED", 1 },
+  { "PENDING_NEXUS_OPERATION_STATE_BACKING_OFF", "TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_BACKING_OFF", 2 },
+  { "PENDING_NEXUS_OPERATION_STATE_STARTED", "TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_STARTED", 3 },
+  { "PENDING_NEXUS_OPERATION_STATE_BLOCKED", "TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_BLOCKED", 4 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__pending_nexus_operation_state__value_ranges[] = {
+{0, 0},{0, 5}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__pending_nexus_operation_state__enum_values_by_name[5] =
+{
+  { "PENDING_NEXUS_OPERATION_STATE_BACKING_OFF", 2 },
+  { "PENDING_NEXUS_OPERATION_STATE_BLOCKED", 4 },
+  { "PENDING_NEXUS_OPERATION_STATE_SCHEDULED", 1 },
+  { "PENDING_NEXUS_OPERATION_STATE_STARTED", 3 },
+  { "PENDING_NEXUS_OPERATION_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__pending_nexus_operation_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.PendingNexusOperationState",
+  "PendingNexusOperationState",
+  "Temporal__Api__Enums__V1__PendingNexusOperationState",
+  "temporal.api.enums.v1",
+  5,
+  temporal__api__enums__v1__pending_nexus_operation_state__enum_values_by_number,
+  5,
+  temporal__api__enums__v1__pending_nexus_operation_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__pending_nexus_operation_state__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_operation_cancellation_state__enum_values_by_number[7] =
+{
+  { "NEXUS_OPERATION_CANCELLATION_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_SCHEDULED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_SCHEDULED", 1 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_BACKING_OFF", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_BACKING_OFF", 2 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_SUCCEEDED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_SUCCEEDED", 3 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_FAILED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_FAILED", 4 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_TIMED_OUT", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_TIMED_OUT", 5 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_BLOCKED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_BLOCKED", 6 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_operation_cancellation_state__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_operation_cancellation_state__enum_values_by_name[7] =
+{
+  { "NEXUS_OPERATION_CANCELLATION_STATE_BACKING_OFF", 2 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_BLOCKED", 6 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_FAILED", 4 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_SCHEDULED", 1 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_SUCCEEDED", 3 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_TIMED_OUT", 5 },
+  { "NEXUS_OPERATION_CANCELLATION_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_cancellation_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusOperationCancellationState",
+  "NexusOperationCancellationState",
+  "Temporal__Api__Enums__V1__NexusOperationCancellationState",
+  "temporal.api.enums.v1",
+  7,
+  temporal__api__enums__v1__nexus_operation_cancellation_state__enum_values_by_number,
+  7,
+  temporal__api__enums__v1__nexus_operation_cancellation_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_operation_cancellation_state__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_handler_error_retry_behavior__enum_values_by_number[3] =
+{
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_UNSPECIFIED", 0 },
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_RETRYABLE", "TEMPORAL__API__ENUMS__V1__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_RETRYABLE", 1 },
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_NON_RETRYABLE", "TEMPORAL__API__ENUMS__V1__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_NON_RETRYABLE", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_handler_error_retry_behavior__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_handler_error_retry_behavior__enum_values_by_name[3] =
+{
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_NON_RETRYABLE", 2 },
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_RETRYABLE", 1 },
+  { "NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_handler_error_retry_behavior__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusHandlerErrorRetryBehavior",
+  "NexusHandlerErrorRetryBehavior",
+  "Temporal__Api__Enums__V1__NexusHandlerErrorRetryBehavior",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__nexus_handler_error_retry_behavior__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__nexus_handler_error_retry_behavior__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_handler_error_retry_behavior__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
 static const ProtobufCEnumValue temporal__api__enums__v1__query_reject_condition__enum_values_by_number[4] =
 {
   { "QUERY_REJECT_CONDITION_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__QUERY_REJECT_CONDITION__QUERY_REJECT_CONDITION_UNSPECIFIED", 0 },

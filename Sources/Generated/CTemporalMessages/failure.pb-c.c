@@ -187,7 +187,97 @@ void   temporal__api__failure__v1__server_failure_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__failure__v1__server_failure_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field_descriptors[11] =
+void   temporal__api__failure__v1__nexus_operation_failure_info__init
+                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo         *message)
+{
+  static const Temporal__Api__Failure__V1__NexusOperationFailureInfo init_value = TEMPORAL__API__FAILURE__V1__NEXUS_OPERATION_FAILURE_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__failure__v1__nexus_operation_failure_info__get_packed_size
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__failure__v1__nexus_operation_failure_info__pack
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__failure__v1__nexus_operation_failure_info__pack_to_buffer
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Failure__V1__NexusOperationFailureInfo *
+       temporal__api__failure__v1__nexus_operation_failure_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Failure__V1__NexusOperationFailureInfo *)
+     protobuf_c_message_unpack (&temporal__api__failure__v1__nexus_operation_failure_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__failure__v1__nexus_operation_failure_info__free_unpacked
+                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_operation_failure_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__failure__v1__nexus_handler_failure_info__init
+                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo         *message)
+{
+  static const Temporal__Api__Failure__V1__NexusHandlerFailureInfo init_value = TEMPORAL__API__FAILURE__V1__NEXUS_HANDLER_FAILURE_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__failure__v1__nexus_handler_failure_info__get_packed_size
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__failure__v1__nexus_handler_failure_info__pack
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__failure__v1__nexus_handler_failure_info__pack_to_buffer
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Failure__V1__NexusHandlerFailureInfo *
+       temporal__api__failure__v1__nexus_handler_failure_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *)
+     protobuf_c_message_unpack (&temporal__api__failure__v1__nexus_handler_failure_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__failure__v1__nexus_handler_failure_info__free_unpacked
+                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__failure__v1__nexus_handler_failure_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field_descriptors[13] =
 {
   {
     "message",
@@ -310,6 +400,30 @@ static const ProtobufCFieldDescriptor temporal__api__failure__v1__failure__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "nexus_operation_execution_failure_info",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Failure__V1__Failure, failure_info_case),
+    offsetof(Temporal__Api__Failure__V1__Failure, nexus_operation_execution_failure_info),
+    &temporal__api__failure__v1__nexus_operation_failure_info__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_handler_failure_info",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Failure__V1__Failure, failure_info_case),
+    offsetof(Temporal__Api__Failure__V1__Failure, nexus_handler_failure_info),
+    &temporal__api__failure__v1__nexus_handler_failure_info__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "encoded_attributes",
     20,
     PROTOBUF_C_LABEL_NONE,
@@ -326,8 +440,10 @@ static const unsigned temporal__api__failure__v1__failure__field_indices_by_name
   4,   /* field[4] = application_failure_info */
   6,   /* field[6] = canceled_failure_info */
   3,   /* field[3] = cause */
-  10,   /* field[10] = encoded_attributes */
+  12,   /* field[12] = encoded_attributes */
   0,   /* field[0] = message */
+  11,   /* field[11] = nexus_handler_failure_info */
+  10,   /* field[10] = nexus_operation_execution_failure_info */
   9,   /* field[9] = reset_workflow_failure_info */
   8,   /* field[8] = server_failure_info */
   1,   /* field[1] = source */
@@ -335,11 +451,12 @@ static const unsigned temporal__api__failure__v1__failure__field_indices_by_name
   7,   /* field[7] = terminated_failure_info */
   5,   /* field[5] = timeout_failure_info */
 };
-static const ProtobufCIntRange temporal__api__failure__v1__failure__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__failure__v1__failure__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 20, 10 },
-  { 0, 11 }
+  { 13, 10 },
+  { 20, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__descriptor =
 {
@@ -349,10 +466,10 @@ const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__descriptor
   "Temporal__Api__Failure__V1__Failure",
   "temporal.api.failure.v1",
   sizeof(Temporal__Api__Failure__V1__Failure),
-  11,
+  13,
   temporal__api__failure__v1__failure__field_descriptors,
   temporal__api__failure__v1__failure__field_indices_by_name,
-  2,  temporal__api__failure__v1__failure__number_ranges,
+  3,  temporal__api__failure__v1__failure__number_ranges,
   (ProtobufCMessageInit) temporal__api__failure__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -533,5 +650,159 @@ const ProtobufCMessageDescriptor temporal__api__failure__v1__server_failure_info
   temporal__api__failure__v1__server_failure_info__field_indices_by_name,
   1,  temporal__api__failure__v1__server_failure_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__failure__v1__server_failure_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__failure__v1__nexus_operation_failure_info__field_descriptors[6] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_token",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusOperationFailureInfo, operation_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__failure__v1__nexus_operation_failure_info__field_indices_by_name[] = {
+  1,   /* field[1] = endpoint */
+  3,   /* field[3] = operation */
+  4,   /* field[4] = operation_id */
+  5,   /* field[5] = operation_token */
+  0,   /* field[0] = scheduled_event_id */
+  2,   /* field[2] = service */
+};
+static const ProtobufCIntRange temporal__api__failure__v1__nexus_operation_failure_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__failure__v1__nexus_operation_failure_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.failure.v1.NexusOperationFailureInfo",
+  "NexusOperationFailureInfo",
+  "Temporal__Api__Failure__V1__NexusOperationFailureInfo",
+  "temporal.api.failure.v1",
+  sizeof(Temporal__Api__Failure__V1__NexusOperationFailureInfo),
+  6,
+  temporal__api__failure__v1__nexus_operation_failure_info__field_descriptors,
+  temporal__api__failure__v1__nexus_operation_failure_info__field_indices_by_name,
+  1,  temporal__api__failure__v1__nexus_operation_failure_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__failure__v1__nexus_operation_failure_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__failure__v1__nexus_handler_failure_info__field_descriptors[2] =
+{
+  {
+    "type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusHandlerFailureInfo, type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_behavior",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Failure__V1__NexusHandlerFailureInfo, retry_behavior),
+    &temporal__api__enums__v1__nexus_handler_error_retry_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__failure__v1__nexus_handler_failure_info__field_indices_by_name[] = {
+  1,   /* field[1] = retry_behavior */
+  0,   /* field[0] = type */
+};
+static const ProtobufCIntRange temporal__api__failure__v1__nexus_handler_failure_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__failure__v1__nexus_handler_failure_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.failure.v1.NexusHandlerFailureInfo",
+  "NexusHandlerFailureInfo",
+  "Temporal__Api__Failure__V1__NexusHandlerFailureInfo",
+  "temporal.api.failure.v1",
+  sizeof(Temporal__Api__Failure__V1__NexusHandlerFailureInfo),
+  2,
+  temporal__api__failure__v1__nexus_handler_failure_info__field_descriptors,
+  temporal__api__failure__v1__nexus_handler_failure_info__field_indices_by_name,
+  1,  temporal__api__failure__v1__nexus_handler_failure_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__failure__v1__nexus_handler_failure_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

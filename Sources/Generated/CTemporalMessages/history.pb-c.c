@@ -1948,6 +1948,417 @@ void   temporal__api__history__v1__workflow_execution_options_updated_event_attr
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES__NEXUS_HEADER_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *
+       temporal__api__history__v1__nexus_operation_scheduled_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_started_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationStartedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_STARTED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationStartedEventAttributes *
+       temporal__api__history__v1__nexus_operation_started_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationStartedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_started_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_completed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_COMPLETED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *
+       temporal__api__history__v1__nexus_operation_completed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_completed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_failed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_FAILED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationFailedEventAttributes *
+       temporal__api__history__v1__nexus_operation_failed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationFailedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_failed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCELED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *
+       temporal__api__history__v1__nexus_operation_canceled_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_TIMED_OUT_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *
+       temporal__api__history__v1__nexus_operation_timed_out_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_COMPLETED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_FAILED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message)
 {
@@ -2083,7 +2494,7 @@ void   temporal__api__history__v1__workflow_execution_update_completed_event_att
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[52] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[61] =
 {
   {
     "event_id",
@@ -2662,6 +3073,90 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "nexus_operation_scheduled_event_attributes",
+    53,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_scheduled_event_attributes),
+    &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_started_event_attributes",
+    54,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_started_event_attributes),
+    &temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_completed_event_attributes",
+    55,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_completed_event_attributes),
+    &temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_failed_event_attributes",
+    56,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_failed_event_attributes),
+    &temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_canceled_event_attributes",
+    57,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_canceled_event_attributes),
+    &temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_timed_out_event_attributes",
+    58,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_timed_out_event_attributes),
+    &temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_cancel_requested_event_attributes",
+    59,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_cancel_requested_event_attributes),
+    &temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "workflow_execution_options_updated_event_attributes",
     60,
     PROTOBUF_C_LABEL_NONE,
@@ -2669,6 +3164,30 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event_
     offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
     offsetof(Temporal__Api__History__V1__HistoryEvent, workflow_execution_options_updated_event_attributes),
     &temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_cancel_request_completed_event_attributes",
+    61,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_cancel_request_completed_event_attributes),
+    &temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_operation_cancel_request_failed_event_attributes",
+    62,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, nexus_operation_cancel_request_failed_event_attributes),
+    &temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor,
     NULL,
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
@@ -2729,8 +3248,17 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   2,   /* field[2] = event_type */
   30,   /* field[30] = external_workflow_execution_cancel_requested_event_attributes */
   42,   /* field[42] = external_workflow_execution_signaled_event_attributes */
-  51,   /* field[51] = links */
+  60,   /* field[60] = links */
   23,   /* field[23] = marker_recorded_event_attributes */
+  56,   /* field[56] = nexus_operation_cancel_request_completed_event_attributes */
+  57,   /* field[57] = nexus_operation_cancel_request_failed_event_attributes */
+  54,   /* field[54] = nexus_operation_cancel_requested_event_attributes */
+  52,   /* field[52] = nexus_operation_canceled_event_attributes */
+  50,   /* field[50] = nexus_operation_completed_event_attributes */
+  51,   /* field[51] = nexus_operation_failed_event_attributes */
+  48,   /* field[48] = nexus_operation_scheduled_event_attributes */
+  49,   /* field[49] = nexus_operation_started_event_attributes */
+  53,   /* field[53] = nexus_operation_timed_out_event_attributes */
   29,   /* field[29] = request_cancel_external_workflow_execution_failed_event_attributes */
   28,   /* field[28] = request_cancel_external_workflow_execution_initiated_event_attributes */
   41,   /* field[41] = signal_external_workflow_execution_failed_event_attributes */
@@ -2742,14 +3270,14 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   19,   /* field[19] = timer_fired_event_attributes */
   18,   /* field[18] = timer_started_event_attributes */
   43,   /* field[43] = upsert_workflow_search_attributes_event_attributes */
-  50,   /* field[50] = user_metadata */
-  49,   /* field[49] = worker_may_ignore */
+  59,   /* field[59] = user_metadata */
+  58,   /* field[58] = worker_may_ignore */
   26,   /* field[26] = workflow_execution_cancel_requested_event_attributes */
   27,   /* field[27] = workflow_execution_canceled_event_attributes */
   5,   /* field[5] = workflow_execution_completed_event_attributes */
   31,   /* field[31] = workflow_execution_continued_as_new_event_attributes */
   6,   /* field[6] = workflow_execution_failed_event_attributes */
-  48,   /* field[48] = workflow_execution_options_updated_event_attributes */
+  55,   /* field[55] = workflow_execution_options_updated_event_attributes */
   24,   /* field[24] = workflow_execution_signaled_event_attributes */
   4,   /* field[4] = workflow_execution_started_event_attributes */
   25,   /* field[25] = workflow_execution_terminated_event_attributes */
@@ -2764,15 +3292,14 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   9,   /* field[9] = workflow_task_started_event_attributes */
   11,   /* field[11] = workflow_task_timed_out_event_attributes */
 };
-static const ProtobufCIntRange temporal__api__history__v1__history_event__number_ranges[6 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__history_event__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 5, 3 },
   { 48, 45 },
   { 51, 46 },
-  { 60, 48 },
-  { 300, 49 },
-  { 0, 52 }
+  { 300, 58 },
+  { 0, 61 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__descriptor =
 {
@@ -2782,14 +3309,14 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__desc
   "Temporal__Api__History__V1__HistoryEvent",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__HistoryEvent),
-  52,
+  61,
   temporal__api__history__v1__history_event__field_descriptors,
   temporal__api__history__v1__history_event__field_indices_by_name,
-  6,  temporal__api__history__v1__history_event__number_ranges,
+  5,  temporal__api__history__v1__history_event__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__history_event__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors[29] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors[31] =
 {
   {
     "workflow_type",
@@ -3104,6 +3631,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "completion_callbacks",
+    30,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, n_completion_callbacks),
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, completion_callbacks),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "root_workflow_execution",
     31,
     PROTOBUF_C_LABEL_NONE,
@@ -3139,13 +3678,26 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    44,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__workflow_execution_started_event_attributes__field_indices_by_name[] = {
   17,   /* field[17] = attempt */
+  26,   /* field[26] = completion_callbacks */
   9,   /* field[9] = continued_execution_run_id */
   11,   /* field[11] = continued_failure */
   19,   /* field[19] = cron_schedule */
-  28,   /* field[28] = eager_execution_accepted */
+  29,   /* field[29] = eager_execution_accepted */
   15,   /* field[15] = first_execution_run_id */
   20,   /* field[20] = first_workflow_task_backoff */
   23,   /* field[23] = header */
@@ -3159,9 +3711,10 @@ static const unsigned temporal__api__history__v1__workflow_execution_started_eve
   2,   /* field[2] = parent_workflow_execution */
   1,   /* field[1] = parent_workflow_namespace */
   24,   /* field[24] = parent_workflow_namespace_id */
-  27,   /* field[27] = priority */
+  28,   /* field[28] = priority */
+  30,   /* field[30] = propagated_nexus_serialization_context */
   16,   /* field[16] = retry_policy */
-  26,   /* field[26] = root_workflow_execution */
+  27,   /* field[27] = root_workflow_execution */
   22,   /* field[22] = search_attributes */
   4,   /* field[4] = task_queue */
   18,   /* field[18] = workflow_execution_expiration_time */
@@ -3171,15 +3724,16 @@ static const unsigned temporal__api__history__v1__workflow_execution_started_eve
   8,   /* field[8] = workflow_task_timeout */
   0,   /* field[0] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges[6 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 25, 23 },
   { 27, 24 },
-  { 31, 26 },
-  { 35, 27 },
-  { 38, 28 },
-  { 0, 29 }
+  { 30, 26 },
+  { 35, 28 },
+  { 38, 29 },
+  { 44, 30 },
+  { 0, 31 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor =
 {
@@ -3189,10 +3743,10 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   "Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes),
-  29,
+  31,
   temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_execution_started_event_attributes__field_indices_by_name,
-  6,  temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges,
+  7,  temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_started_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7189,7 +7743,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__external_workflow_e
   (ProtobufCMessageInit) temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors[1] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors[2] =
 {
   {
     "attached_request_id",
@@ -7203,14 +7757,27 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "attached_completion_callbacks",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, n_attached_completion_callbacks),
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, attached_completion_callbacks),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name[] = {
+  1,   /* field[1] = attached_completion_callbacks */
   0,   /* field[0] = attached_request_id */
 };
 static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges[1 + 1] =
 {
   { 3, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor =
 {
@@ -7220,11 +7787,756 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   "Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes),
-  1,
+  2,
   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name,
   1,  temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_options_updated_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationScheduledEventAttributes.NexusHeaderEntry",
+  "NexusHeaderEntry",
+  "Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry),
+  2,
+  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__field_descriptors,
+  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__field_descriptors[11] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_close_timeout",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, schedule_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_header",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, n_nexus_header),
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, nexus_header),
+    &temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_completed_event_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, workflow_task_completed_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, endpoint_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_start_timeout",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, schedule_to_start_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_to_close_timeout",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes, start_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_scheduled_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+  8,   /* field[8] = endpoint_id */
+  3,   /* field[3] = input */
+  5,   /* field[5] = nexus_header */
+  2,   /* field[2] = operation */
+  7,   /* field[7] = request_id */
+  4,   /* field[4] = schedule_to_close_timeout */
+  9,   /* field[9] = schedule_to_start_timeout */
+  1,   /* field[1] = service */
+  10,   /* field[10] = start_to_close_timeout */
+  6,   /* field[6] = workflow_task_completed_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_scheduled_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationScheduledEventAttributes",
+  "NexusOperationScheduledEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationScheduledEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationScheduledEventAttributes),
+  11,
+  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_scheduled_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_scheduled_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_started_event_attributes__field_descriptors[4] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationStartedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationStartedEventAttributes, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationStartedEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_token",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationStartedEventAttributes, operation_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_started_event_attributes__field_indices_by_name[] = {
+  1,   /* field[1] = operation_id */
+  3,   /* field[3] = operation_token */
+  2,   /* field[2] = request_id */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_started_event_attributes__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 3, 1 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationStartedEventAttributes",
+  "NexusOperationStartedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationStartedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationStartedEventAttributes),
+  4,
+  temporal__api__history__v1__nexus_operation_started_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_started_event_attributes__field_indices_by_name,
+  2,  temporal__api__history__v1__nexus_operation_started_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_started_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_completed_event_attributes__field_descriptors[3] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCompletedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "result",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCompletedEventAttributes, result),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCompletedEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_completed_event_attributes__field_indices_by_name[] = {
+  2,   /* field[2] = request_id */
+  1,   /* field[1] = result */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_completed_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationCompletedEventAttributes",
+  "NexusOperationCompletedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationCompletedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationCompletedEventAttributes),
+  3,
+  temporal__api__history__v1__nexus_operation_completed_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_completed_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_completed_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_completed_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_failed_event_attributes__field_descriptors[3] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationFailedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationFailedEventAttributes, failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationFailedEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_failed_event_attributes__field_indices_by_name[] = {
+  1,   /* field[1] = failure */
+  2,   /* field[2] = request_id */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_failed_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationFailedEventAttributes",
+  "NexusOperationFailedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationFailedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationFailedEventAttributes),
+  3,
+  temporal__api__history__v1__nexus_operation_failed_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_failed_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_failed_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_failed_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_canceled_event_attributes__field_descriptors[3] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCanceledEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCanceledEventAttributes, failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCanceledEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_canceled_event_attributes__field_indices_by_name[] = {
+  1,   /* field[1] = failure */
+  2,   /* field[2] = request_id */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_canceled_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationCanceledEventAttributes",
+  "NexusOperationCanceledEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationCanceledEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationCanceledEventAttributes),
+  3,
+  temporal__api__history__v1__nexus_operation_canceled_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_canceled_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_canceled_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_canceled_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_timed_out_event_attributes__field_descriptors[3] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes, failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_timed_out_event_attributes__field_indices_by_name[] = {
+  1,   /* field[1] = failure */
+  2,   /* field[2] = request_id */
+  0,   /* field[0] = scheduled_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_timed_out_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationTimedOutEventAttributes",
+  "NexusOperationTimedOutEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes),
+  3,
+  temporal__api__history__v1__nexus_operation_timed_out_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_timed_out_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_timed_out_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__field_descriptors[2] =
+{
+  {
+    "scheduled_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_completed_event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes, workflow_task_completed_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = scheduled_event_id */
+  1,   /* field[1] = workflow_task_completed_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationCancelRequestedEventAttributes",
+  "NexusOperationCancelRequestedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes),
+  2,
+  temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__field_descriptors[3] =
+{
+  {
+    "requested_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes, requested_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_completed_event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes, workflow_task_completed_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scheduled_event_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = requested_event_id */
+  2,   /* field[2] = scheduled_event_id */
+  1,   /* field[1] = workflow_task_completed_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationCancelRequestCompletedEventAttributes",
+  "NexusOperationCancelRequestCompletedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes),
+  3,
+  temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__field_descriptors[4] =
+{
+  {
+    "requested_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes, requested_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_task_completed_event_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes, workflow_task_completed_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes, failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scheduled_event_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__field_indices_by_name[] = {
+  2,   /* field[2] = failure */
+  0,   /* field[0] = requested_event_id */
+  3,   /* field[3] = scheduled_event_id */
+  1,   /* field[1] = workflow_task_completed_event_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.NexusOperationCancelRequestFailedEventAttributes",
+  "NexusOperationCancelRequestFailedEventAttributes",
+  "Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes),
+  4,
+  temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__field_descriptors,
+  temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__field_descriptors[2] =

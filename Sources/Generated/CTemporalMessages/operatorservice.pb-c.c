@@ -526,6 +526,456 @@ void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
   assert(message->base.descriptor == &temporal__api__operatorservice__v1__cluster_metadata__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *
+       temporal__api__operatorservice__v1__get_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *
+       temporal__api__operatorservice__v1__get_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *
+       temporal__api__operatorservice__v1__create_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *
+       temporal__api__operatorservice__v1__create_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *
+       temporal__api__operatorservice__v1__update_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *
+       temporal__api__operatorservice__v1__update_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *
+       temporal__api__operatorservice__v1__delete_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *
+       temporal__api__operatorservice__v1__delete_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__init
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *
+       temporal__api__operatorservice__v1__list_nexus_endpoints_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__init
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse         *message)
+{
+  static const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse init_value = TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *
+       temporal__api__operatorservice__v1__list_nexus_endpoints_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *)
+     protobuf_c_message_unpack (&temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_search_attributes_request__field_descriptors[1] =
 {
   {
@@ -1204,6 +1654,444 @@ const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__cluster_met
   temporal__api__operatorservice__v1__cluster_metadata__field_indices_by_name,
   2,  temporal__api__operatorservice__v1__cluster_metadata__number_ranges,
   (ProtobufCMessageInit) temporal__api__operatorservice__v1__cluster_metadata__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_request__field_descriptors[1] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__get_nexus_endpoint_request__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__get_nexus_endpoint_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.GetNexusEndpointRequest",
+  "GetNexusEndpointRequest",
+  "Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest),
+  1,
+  temporal__api__operatorservice__v1__get_nexus_endpoint_request__field_descriptors,
+  temporal__api__operatorservice__v1__get_nexus_endpoint_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__get_nexus_endpoint_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__get_nexus_endpoint_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_response__field_descriptors[1] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse, endpoint),
+    &temporal__api__nexus__v1__endpoint__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__get_nexus_endpoint_response__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__get_nexus_endpoint_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.GetNexusEndpointResponse",
+  "GetNexusEndpointResponse",
+  "Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse),
+  1,
+  temporal__api__operatorservice__v1__get_nexus_endpoint_response__field_descriptors,
+  temporal__api__operatorservice__v1__get_nexus_endpoint_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__get_nexus_endpoint_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__get_nexus_endpoint_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_request__field_descriptors[1] =
+{
+  {
+    "spec",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest, spec),
+    &temporal__api__nexus__v1__endpoint_spec__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__create_nexus_endpoint_request__field_indices_by_name[] = {
+  0,   /* field[0] = spec */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__create_nexus_endpoint_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.CreateNexusEndpointRequest",
+  "CreateNexusEndpointRequest",
+  "Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest),
+  1,
+  temporal__api__operatorservice__v1__create_nexus_endpoint_request__field_descriptors,
+  temporal__api__operatorservice__v1__create_nexus_endpoint_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__create_nexus_endpoint_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__create_nexus_endpoint_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_response__field_descriptors[1] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse, endpoint),
+    &temporal__api__nexus__v1__endpoint__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__create_nexus_endpoint_response__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__create_nexus_endpoint_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.CreateNexusEndpointResponse",
+  "CreateNexusEndpointResponse",
+  "Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse),
+  1,
+  temporal__api__operatorservice__v1__create_nexus_endpoint_response__field_descriptors,
+  temporal__api__operatorservice__v1__create_nexus_endpoint_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__create_nexus_endpoint_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__create_nexus_endpoint_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_request__field_descriptors[3] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "spec",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest, spec),
+    &temporal__api__nexus__v1__endpoint_spec__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__update_nexus_endpoint_request__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  2,   /* field[2] = spec */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__update_nexus_endpoint_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.UpdateNexusEndpointRequest",
+  "UpdateNexusEndpointRequest",
+  "Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest),
+  3,
+  temporal__api__operatorservice__v1__update_nexus_endpoint_request__field_descriptors,
+  temporal__api__operatorservice__v1__update_nexus_endpoint_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__update_nexus_endpoint_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__update_nexus_endpoint_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_response__field_descriptors[1] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse, endpoint),
+    &temporal__api__nexus__v1__endpoint__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__update_nexus_endpoint_response__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__update_nexus_endpoint_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.UpdateNexusEndpointResponse",
+  "UpdateNexusEndpointResponse",
+  "Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse),
+  1,
+  temporal__api__operatorservice__v1__update_nexus_endpoint_response__field_descriptors,
+  temporal__api__operatorservice__v1__update_nexus_endpoint_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__update_nexus_endpoint_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__update_nexus_endpoint_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__delete_nexus_endpoint_request__field_descriptors[2] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest, version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__delete_nexus_endpoint_request__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__delete_nexus_endpoint_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.DeleteNexusEndpointRequest",
+  "DeleteNexusEndpointRequest",
+  "Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest),
+  2,
+  temporal__api__operatorservice__v1__delete_nexus_endpoint_request__field_descriptors,
+  temporal__api__operatorservice__v1__delete_nexus_endpoint_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__delete_nexus_endpoint_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__operatorservice__v1__delete_nexus_endpoint_response__field_descriptors NULL
+#define temporal__api__operatorservice__v1__delete_nexus_endpoint_response__field_indices_by_name NULL
+#define temporal__api__operatorservice__v1__delete_nexus_endpoint_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.DeleteNexusEndpointResponse",
+  "DeleteNexusEndpointResponse",
+  "Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse),
+  0,
+  temporal__api__operatorservice__v1__delete_nexus_endpoint_response__field_descriptors,
+  temporal__api__operatorservice__v1__delete_nexus_endpoint_response__field_indices_by_name,
+  0,  temporal__api__operatorservice__v1__delete_nexus_endpoint_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_request__field_descriptors[3] =
+{
+  {
+    "page_size",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest, page_size),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__list_nexus_endpoints_request__field_indices_by_name[] = {
+  2,   /* field[2] = name */
+  1,   /* field[1] = next_page_token */
+  0,   /* field[0] = page_size */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__list_nexus_endpoints_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.ListNexusEndpointsRequest",
+  "ListNexusEndpointsRequest",
+  "Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest),
+  3,
+  temporal__api__operatorservice__v1__list_nexus_endpoints_request__field_descriptors,
+  temporal__api__operatorservice__v1__list_nexus_endpoints_request__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__list_nexus_endpoints_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__list_nexus_endpoints_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_response__field_descriptors[2] =
+{
+  {
+    "next_page_token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse, next_page_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoints",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse, n_endpoints),
+    offsetof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse, endpoints),
+    &temporal__api__nexus__v1__endpoint__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__operatorservice__v1__list_nexus_endpoints_response__field_indices_by_name[] = {
+  1,   /* field[1] = endpoints */
+  0,   /* field[0] = next_page_token */
+};
+static const ProtobufCIntRange temporal__api__operatorservice__v1__list_nexus_endpoints_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.operatorservice.v1.ListNexusEndpointsResponse",
+  "ListNexusEndpointsResponse",
+  "Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse",
+  "temporal.api.operatorservice.v1",
+  sizeof(Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse),
+  2,
+  temporal__api__operatorservice__v1__list_nexus_endpoints_response__field_descriptors,
+  temporal__api__operatorservice__v1__list_nexus_endpoints_response__field_indices_by_name,
+  1,  temporal__api__operatorservice__v1__list_nexus_endpoints_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__operatorservice__v1__list_nexus_endpoints_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[5] =

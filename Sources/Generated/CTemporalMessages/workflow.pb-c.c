@@ -295,6 +295,159 @@ void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__pending_activity_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflow__v1__callback_info__workflow_closed__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed         *message)
+{
+  static const Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed init_value = TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__WORKFLOW_CLOSED__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted         *message)
+{
+  static const Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted init_value = TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__UPDATE_WORKFLOW_EXECUTION_COMPLETED__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__callback_info__trigger__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__Trigger         *message)
+{
+  static const Temporal__Api__Workflow__V1__CallbackInfo__Trigger init_value = TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__callback_info__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__CallbackInfo init_value = TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__callback_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__CallbackInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__callback_info__pack
+                     (const Temporal__Api__Workflow__V1__CallbackInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__callback_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__CallbackInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__CallbackInfo *
+       temporal__api__workflow__v1__callback_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__CallbackInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__callback_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__callback_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__CallbackInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__callback_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__pending_nexus_operation_info__init
+                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__PendingNexusOperationInfo init_value = TEMPORAL__API__WORKFLOW__V1__PENDING_NEXUS_OPERATION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__PendingNexusOperationInfo *
+       temporal__api__workflow__v1__pending_nexus_operation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__PendingNexusOperationInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__pending_nexus_operation_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__pending_nexus_operation_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__nexus_operation_cancellation_info__init
+                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo init_value = TEMPORAL__API__WORKFLOW__V1__NEXUS_OPERATION_CANCELLATION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *
+       temporal__api__workflow__v1__nexus_operation_cancellation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__nexus_operation_cancellation_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflow__v1__on_conflict_options__init
                      (Temporal__Api__Workflow__V1__OnConflictOptions         *message)
 {
@@ -858,7 +1011,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[7] =
 {
   {
     "execution_expiration_time",
@@ -932,20 +1085,34 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflow__v1__workflow_execution_extended_info__field_indices_by_name[] = {
   2,   /* field[2] = cancel_requested */
   0,   /* field[0] = execution_expiration_time */
   3,   /* field[3] = original_start_time */
+  6,   /* field[6] = propagated_nexus_serialization_context */
   5,   /* field[5] = request_id_infos */
   4,   /* field[4] = reset_run_id */
   1,   /* field[1] = run_expiration_time */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 5, 3 },
-  { 0, 6 }
+  { 10, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor =
 {
@@ -955,10 +1122,10 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo),
-  6,
+  7,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_indices_by_name,
-  2,  temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges,
+  3,  temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_extended_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1608,7 +1775,594 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_i
   (ProtobufCMessageInit) temporal__api__workflow__v1__pending_activity_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__on_conflict_options__field_descriptors[2] =
+#define temporal__api__workflow__v1__callback_info__workflow_closed__field_descriptors NULL
+#define temporal__api__workflow__v1__callback_info__workflow_closed__field_indices_by_name NULL
+#define temporal__api__workflow__v1__callback_info__workflow_closed__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__workflow_closed__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.CallbackInfo.WorkflowClosed",
+  "WorkflowClosed",
+  "Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed),
+  0,
+  temporal__api__workflow__v1__callback_info__workflow_closed__field_descriptors,
+  temporal__api__workflow__v1__callback_info__workflow_closed__field_indices_by_name,
+  0,  temporal__api__workflow__v1__callback_info__workflow_closed__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__callback_info__workflow_closed__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__field_descriptors[1] =
+{
+  {
+    "update_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted, update_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__field_indices_by_name[] = {
+  0,   /* field[0] = update_id */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.CallbackInfo.UpdateWorkflowExecutionCompleted",
+  "UpdateWorkflowExecutionCompleted",
+  "Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted),
+  1,
+  temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__field_descriptors,
+  temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__field_indices_by_name,
+  1,  temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__callback_info__trigger__field_descriptors[2] =
+{
+  {
+    "workflow_closed",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo__Trigger, variant_case),
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo__Trigger, workflow_closed),
+    &temporal__api__workflow__v1__callback_info__workflow_closed__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_workflow_execution_completed",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo__Trigger, variant_case),
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo__Trigger, update_workflow_execution_completed),
+    &temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__callback_info__trigger__field_indices_by_name[] = {
+  1,   /* field[1] = update_workflow_execution_completed */
+  0,   /* field[0] = workflow_closed */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__callback_info__trigger__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__trigger__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.CallbackInfo.Trigger",
+  "Trigger",
+  "Temporal__Api__Workflow__V1__CallbackInfo__Trigger",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__CallbackInfo__Trigger),
+  2,
+  temporal__api__workflow__v1__callback_info__trigger__field_descriptors,
+  temporal__api__workflow__v1__callback_info__trigger__field_indices_by_name,
+  1,  temporal__api__workflow__v1__callback_info__trigger__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__callback_info__trigger__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__callback_info__field_descriptors[9] =
+{
+  {
+    "callback",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, callback),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "trigger",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, trigger),
+    &temporal__api__workflow__v1__callback_info__trigger__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "registration_time",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, registration_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, state),
+    &temporal__api__enums__v1__callback_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_failure",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, last_attempt_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__CallbackInfo, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__callback_info__field_indices_by_name[] = {
+  4,   /* field[4] = attempt */
+  0,   /* field[0] = callback */
+  5,   /* field[5] = last_attempt_complete_time */
+  6,   /* field[6] = last_attempt_failure */
+  7,   /* field[7] = next_attempt_schedule_time */
+  2,   /* field[2] = registration_time */
+  8,   /* field[8] = request_id */
+  3,   /* field[3] = state */
+  1,   /* field[1] = trigger */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__callback_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 10, 8 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.CallbackInfo",
+  "CallbackInfo",
+  "Temporal__Api__Workflow__V1__CallbackInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__CallbackInfo),
+  9,
+  temporal__api__workflow__v1__callback_info__field_descriptors,
+  temporal__api__workflow__v1__callback_info__field_indices_by_name,
+  2,  temporal__api__workflow__v1__callback_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__callback_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_nexus_operation_info__field_descriptors[16] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_close_timeout",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, schedule_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scheduled_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, scheduled_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, state),
+    &temporal__api__enums__v1__pending_nexus_operation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_failure",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, last_attempt_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancellation_info",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, cancellation_info),
+    &temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scheduled_event_id",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_token",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, operation_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_start_timeout",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, schedule_to_start_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_to_close_timeout",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo, start_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__pending_nexus_operation_info__field_indices_by_name[] = {
+  7,   /* field[7] = attempt */
+  11,   /* field[11] = cancellation_info */
+  0,   /* field[0] = endpoint */
+  8,   /* field[8] = last_attempt_complete_time */
+  9,   /* field[9] = last_attempt_failure */
+  10,   /* field[10] = next_attempt_schedule_time */
+  2,   /* field[2] = operation */
+  3,   /* field[3] = operation_id */
+  13,   /* field[13] = operation_token */
+  4,   /* field[4] = schedule_to_close_timeout */
+  14,   /* field[14] = schedule_to_start_timeout */
+  12,   /* field[12] = scheduled_event_id */
+  5,   /* field[5] = scheduled_time */
+  1,   /* field[1] = service */
+  15,   /* field[15] = start_to_close_timeout */
+  6,   /* field[6] = state */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__pending_nexus_operation_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 15, 13 },
+  { 0, 16 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_nexus_operation_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.PendingNexusOperationInfo",
+  "PendingNexusOperationInfo",
+  "Temporal__Api__Workflow__V1__PendingNexusOperationInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__PendingNexusOperationInfo),
+  16,
+  temporal__api__workflow__v1__pending_nexus_operation_info__field_descriptors,
+  temporal__api__workflow__v1__pending_nexus_operation_info__field_indices_by_name,
+  2,  temporal__api__workflow__v1__pending_nexus_operation_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__pending_nexus_operation_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__nexus_operation_cancellation_info__field_descriptors[6] =
+{
+  {
+    "requested_time",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, requested_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, state),
+    &temporal__api__enums__v1__nexus_operation_cancellation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_failure",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, last_attempt_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__nexus_operation_cancellation_info__field_indices_by_name[] = {
+  2,   /* field[2] = attempt */
+  3,   /* field[3] = last_attempt_complete_time */
+  4,   /* field[4] = last_attempt_failure */
+  5,   /* field[5] = next_attempt_schedule_time */
+  0,   /* field[0] = requested_time */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__nexus_operation_cancellation_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.NexusOperationCancellationInfo",
+  "NexusOperationCancellationInfo",
+  "Temporal__Api__Workflow__V1__NexusOperationCancellationInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__NexusOperationCancellationInfo),
+  6,
+  temporal__api__workflow__v1__nexus_operation_cancellation_info__field_descriptors,
+  temporal__api__workflow__v1__nexus_operation_cancellation_info__field_indices_by_name,
+  1,  temporal__api__workflow__v1__nexus_operation_cancellation_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__nexus_operation_cancellation_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__on_conflict_options__field_descriptors[3] =
 {
   {
     "attach_request_id",
@@ -1617,6 +2371,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__on_conflict_o
     PROTOBUF_C_TYPE_BOOL,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__Workflow__V1__OnConflictOptions, attach_request_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attach_completion_callbacks",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__OnConflictOptions, attach_completion_callbacks),
     NULL,
     NULL,
     0,             /* flags */
@@ -1636,14 +2402,14 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__on_conflict_o
   },
 };
 static const unsigned temporal__api__workflow__v1__on_conflict_options__field_indices_by_name[] = {
-  1,   /* field[1] = attach_links */
+  1,   /* field[1] = attach_completion_callbacks */
+  2,   /* field[2] = attach_links */
   0,   /* field[0] = attach_request_id */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__on_conflict_options__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__on_conflict_options__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 3, 1 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict_options__descriptor =
 {
@@ -1653,10 +2419,10 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict_option
   "Temporal__Api__Workflow__V1__OnConflictOptions",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__OnConflictOptions),
-  2,
+  3,
   temporal__api__workflow__v1__on_conflict_options__field_descriptors,
   temporal__api__workflow__v1__on_conflict_options__field_indices_by_name,
-  2,  temporal__api__workflow__v1__on_conflict_options__number_ranges,
+  1,  temporal__api__workflow__v1__on_conflict_options__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__on_conflict_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -3745,6 +3745,276 @@ void   temporal__api__workflowservice__v1__describe_workflow_execution_response_
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *
+       temporal__api__workflowservice__v1__poll_nexus_task_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *
+       temporal__api__workflowservice__v1__poll_nexus_task_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *
+       temporal__api__workflowservice__v1__respond_nexus_task_completed_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *
+       temporal__api__workflowservice__v1__respond_nexus_task_completed_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *
+       temporal__api__workflowservice__v1__respond_nexus_task_failed_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *
+       temporal__api__workflowservice__v1__respond_nexus_task_failed_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__describe_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest         *message)
 {
@@ -6726,7 +6996,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_work
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__delete_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[23] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[25] =
 {
   {
     "namespace",
@@ -6945,6 +7215,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "completion_callbacks",
+    21,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, n_completion_callbacks),
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, completion_callbacks),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "workflow_id_conflict_policy",
     22,
     PROTOBUF_C_LABEL_NONE,
@@ -7004,26 +7286,40 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__start_workflow_execution_request__field_indices_by_name[] = {
+  18,   /* field[18] = completion_callbacks */
   12,   /* field[12] = cron_schedule */
   15,   /* field[15] = header */
   8,   /* field[8] = identity */
   4,   /* field[4] = input */
-  20,   /* field[20] = links */
+  21,   /* field[21] = links */
   13,   /* field[13] = memo */
   0,   /* field[0] = namespace */
-  21,   /* field[21] = on_conflict_options */
-  22,   /* field[22] = priority */
+  22,   /* field[22] = on_conflict_options */
+  23,   /* field[23] = priority */
+  24,   /* field[24] = propagated_nexus_serialization_context */
   16,   /* field[16] = request_eager_execution */
   9,   /* field[9] = request_id */
   11,   /* field[11] = retry_policy */
   14,   /* field[14] = search_attributes */
   3,   /* field[3] = task_queue */
-  19,   /* field[19] = user_metadata */
+  20,   /* field[20] = user_metadata */
   5,   /* field[5] = workflow_execution_timeout */
   1,   /* field[1] = workflow_id */
-  18,   /* field[18] = workflow_id_conflict_policy */
+  19,   /* field[19] = workflow_id_conflict_policy */
   10,   /* field[10] = workflow_id_reuse_policy */
   6,   /* field[6] = workflow_run_timeout */
   17,   /* field[17] = workflow_start_delay */
@@ -7034,9 +7330,9 @@ static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflo
 {
   { 1, 0 },
   { 20, 17 },
-  { 22, 18 },
-  { 26, 21 },
-  { 0, 23 }
+  { 26, 22 },
+  { 30, 24 },
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor =
 {
@@ -7046,7 +7342,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workf
   "Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest),
-  23,
+  25,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_indices_by_name,
   4,  temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges,
@@ -7560,7 +7856,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors[3] =
 {
   {
     "history",
@@ -7586,16 +7882,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_indices_by_name[] = {
   0,   /* field[0] = history */
   1,   /* field[1] = next_page_token */
+  2,   /* field[2] = propagated_nexus_serialization_context */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
-  { 0, 2 }
+  { 5, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor =
 {
@@ -7605,10 +7915,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   "Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse),
-  2,
+  3,
   temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors,
   temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges,
+  3,  temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_workflow_execution_history_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12152,7 +12462,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_wo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_response__field_descriptors[8] =
 {
   {
     "execution_config",
@@ -12215,6 +12525,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "callbacks",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse, n_callbacks),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse, callbacks),
+    &temporal__api__workflow__v1__callback_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pending_nexus_operations",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse, n_pending_nexus_operations),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse, pending_nexus_operations),
+    &temporal__api__workflow__v1__pending_nexus_operation_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "workflow_extended_info",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -12228,18 +12562,19 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
   },
 };
 static const unsigned temporal__api__workflowservice__v1__describe_workflow_execution_response__field_indices_by_name[] = {
+  5,   /* field[5] = callbacks */
   0,   /* field[0] = execution_config */
   2,   /* field[2] = pending_activities */
   3,   /* field[3] = pending_children */
+  6,   /* field[6] = pending_nexus_operations */
   4,   /* field[4] = pending_workflow_task */
   1,   /* field[1] = workflow_execution_info */
-  5,   /* field[5] = workflow_extended_info */
+  7,   /* field[7] = workflow_extended_info */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_workflow_execution_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_workflow_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 8, 5 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor =
 {
@@ -12249,11 +12584,356 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_wo
   "Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse),
-  6,
+  8,
   temporal__api__workflowservice__v1__describe_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__describe_workflow_execution_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__describe_workflow_execution_response__number_ranges,
+  1,  temporal__api__workflowservice__v1__describe_workflow_execution_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_workflow_execution_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_descriptors[5] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, task_queue),
+    &temporal__api__taskqueue__v1__task_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_heartbeat",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, n_worker_heartbeat),
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, worker_heartbeat),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_instance_key",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, worker_instance_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_indices_by_name[] = {
+  1,   /* field[1] = identity */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = task_queue */
+  3,   /* field[3] = worker_heartbeat */
+  4,   /* field[4] = worker_instance_key */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_nexus_task_queue_request__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 7, 3 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest",
+  "PollNexusTaskQueueRequest",
+  "Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest),
+  5,
+  temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_descriptors,
+  temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_indices_by_name,
+  2,  temporal__api__workflowservice__v1__poll_nexus_task_queue_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_descriptors[2] =
+{
+  {
+    "task_token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse, task_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse, request),
+    &temporal__api__nexus__v1__request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_indices_by_name[] = {
+  1,   /* field[1] = request */
+  0,   /* field[0] = task_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_nexus_task_queue_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.PollNexusTaskQueueResponse",
+  "PollNexusTaskQueueResponse",
+  "Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse),
+  2,
+  temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_descriptors,
+  temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__poll_nexus_task_queue_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_nexus_task_completed_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest, task_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "response",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest, response),
+    &temporal__api__nexus__v1__response__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__respond_nexus_task_completed_request__field_indices_by_name[] = {
+  1,   /* field[1] = identity */
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = response */
+  2,   /* field[2] = task_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_nexus_task_completed_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RespondNexusTaskCompletedRequest",
+  "RespondNexusTaskCompletedRequest",
+  "Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest),
+  4,
+  temporal__api__workflowservice__v1__respond_nexus_task_completed_request__field_descriptors,
+  temporal__api__workflowservice__v1__respond_nexus_task_completed_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__respond_nexus_task_completed_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__respond_nexus_task_completed_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__respond_nexus_task_completed_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__respond_nexus_task_completed_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RespondNexusTaskCompletedResponse",
+  "RespondNexusTaskCompletedResponse",
+  "Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse),
+  0,
+  temporal__api__workflowservice__v1__respond_nexus_task_completed_response__field_descriptors,
+  temporal__api__workflowservice__v1__respond_nexus_task_completed_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__respond_nexus_task_completed_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_nexus_task_failed_request__field_descriptors[5] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_token",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest, task_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest, error),
+    &temporal__api__nexus__v1__handler_error__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest, failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__respond_nexus_task_failed_request__field_indices_by_name[] = {
+  3,   /* field[3] = error */
+  4,   /* field[4] = failure */
+  1,   /* field[1] = identity */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = task_token */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_nexus_task_failed_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RespondNexusTaskFailedRequest",
+  "RespondNexusTaskFailedRequest",
+  "Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest),
+  5,
+  temporal__api__workflowservice__v1__respond_nexus_task_failed_request__field_descriptors,
+  temporal__api__workflowservice__v1__respond_nexus_task_failed_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__respond_nexus_task_failed_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__respond_nexus_task_failed_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__respond_nexus_task_failed_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__respond_nexus_task_failed_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.RespondNexusTaskFailedResponse",
+  "RespondNexusTaskFailedResponse",
+  "Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse),
+  0,
+  temporal__api__workflowservice__v1__respond_nexus_task_failed_response__field_descriptors,
+  temporal__api__workflowservice__v1__respond_nexus_task_failed_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__respond_nexus_task_failed_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__field_descriptors[11] =

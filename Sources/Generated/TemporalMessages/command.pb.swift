@@ -37,6 +37,8 @@ extension Temporal.Command {
         case signalExternalWorkflowExecutionCommandAttributes(Temporal.SignalExternalWorkflowExecutionCommandAttributes)
         case requestCancelExternalWorkflowExecutionCommandAttributes(Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes)
         case protocolMessageCommandAttributes(Temporal.ProtocolMessageCommandAttributes)
+        case scheduleNexusOperationCommandAttributes(Temporal.ScheduleNexusOperationCommandAttributes)
+        case requestCancelNexusOperationCommandAttributes(Temporal.RequestCancelNexusOperationCommandAttributes)
     }
 }
 
@@ -85,6 +87,8 @@ extension Temporal.Command.Attributes {
         case 13: .signalExternalWorkflowExecutionCommandAttributes(try FieldReader.present(raw.pointee.signal_external_workflow_execution_command_attributes, "temporal.api.command.v1.Command.signal_external_workflow_execution_command_attributes"))
         case 9: .requestCancelExternalWorkflowExecutionCommandAttributes(try FieldReader.present(raw.pointee.request_cancel_external_workflow_execution_command_attributes, "temporal.api.command.v1.Command.request_cancel_external_workflow_execution_command_attributes"))
         case 15: .protocolMessageCommandAttributes(try FieldReader.present(raw.pointee.protocol_message_command_attributes, "temporal.api.command.v1.Command.protocol_message_command_attributes"))
+        case 18: .scheduleNexusOperationCommandAttributes(try FieldReader.present(raw.pointee.schedule_nexus_operation_command_attributes, "temporal.api.command.v1.Command.schedule_nexus_operation_command_attributes"))
+        case 19: .requestCancelNexusOperationCommandAttributes(try FieldReader.present(raw.pointee.request_cancel_nexus_operation_command_attributes, "temporal.api.command.v1.Command.request_cancel_nexus_operation_command_attributes"))
         default: nil
         }
     }
@@ -136,6 +140,12 @@ extension Temporal.Command.Attributes {
         case .protocolMessageCommandAttributes(let value):
             raw.pointee.attributes_case.rawValue = 15
             raw.pointee.protocol_message_command_attributes = writer.present(value)
+        case .scheduleNexusOperationCommandAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 18
+            raw.pointee.schedule_nexus_operation_command_attributes = writer.present(value)
+        case .requestCancelNexusOperationCommandAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 19
+            raw.pointee.request_cancel_nexus_operation_command_attributes = writer.present(value)
         }
     }
 }
@@ -853,5 +863,100 @@ extension Temporal.ProtocolMessageCommandAttributes: ProtobufMessage {
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.message_id = writer.text(self.messageID)
+    }
+}
+
+extension Temporal {
+    public struct ScheduleNexusOperationCommandAttributes: ComparedByEncoding {
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var input: [UInt8]
+        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var nexusHeader: [String: String]
+        public var scheduleToStartTimeout: Temporal.Duration?
+        public var startToCloseTimeout: Temporal.Duration?
+
+        public init(endpoint: String = "", service: String = "", operation: String = "", input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, nexusHeader: [String: String] = [:], scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.input = input
+            self.scheduleToCloseTimeout = scheduleToCloseTimeout
+            self.nexusHeader = nexusHeader
+            self.scheduleToStartTimeout = scheduleToStartTimeout
+            self.startToCloseTimeout = startToCloseTimeout
+        }
+    }
+}
+
+extension Temporal.ScheduleNexusOperationCommandAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__command__v1__schedule_nexus_operation_command_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__command__v1__schedule_nexus_operation_command_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.operation"),
+            input: FieldReader.bytes(raw.pointee.input),
+            scheduleToCloseTimeout: try FieldReader.message(raw.pointee.schedule_to_close_timeout),
+            nexusHeader: try FieldReader.map(raw.pointee.n_nexus_header, raw.pointee.nexus_header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.nexus_header"), try FieldReader.text(entry.pointee.value, "temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.nexus_header")) },
+            scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout),
+            startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.input = writer.bytes(self.input)
+        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
+        raw.pointee.n_nexus_header = self.nexusHeader.count
+        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    }
+}
+
+extension Temporal {
+    public struct RequestCancelNexusOperationCommandAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+
+        public init(scheduledEventID: Int64 = 0) {
+            self.scheduledEventID = scheduledEventID
+        }
+    }
+}
+
+extension Temporal.RequestCancelNexusOperationCommandAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.command.v1.RequestCancelNexusOperationCommandAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
     }
 }

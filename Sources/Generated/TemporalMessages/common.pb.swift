@@ -701,6 +701,8 @@ extension Temporal {
 extension Temporal.Link {
     public enum Variant: Equatable, Sendable {
         case workflowEvent(Temporal.Link.WorkflowEvent)
+        case activity(Temporal.Link.Activity)
+        case nexusOperation(Temporal.Link.NexusOperation)
         case workflow(Temporal.Link.Workflow)
     }
 }
@@ -732,6 +734,8 @@ extension Temporal.Link.Variant {
     static func load(_ raw: UnsafeMutablePointer<Temporal.Link.Raw>) throws(DecodingFailure) -> Self? {
         switch raw.pointee.variant_case.rawValue {
         case 1: .workflowEvent(try FieldReader.present(raw.pointee.workflow_event, "temporal.api.common.v1.Link.workflow_event"))
+        case 3: .activity(try FieldReader.present(raw.pointee.activity, "temporal.api.common.v1.Link.activity"))
+        case 4: .nexusOperation(try FieldReader.present(raw.pointee.nexus_operation, "temporal.api.common.v1.Link.nexus_operation"))
         case 5: .workflow(try FieldReader.present(raw.pointee.workflow, "temporal.api.common.v1.Link.workflow"))
         default: nil
         }
@@ -742,6 +746,12 @@ extension Temporal.Link.Variant {
         case .workflowEvent(let value):
             raw.pointee.variant_case.rawValue = 1
             raw.pointee.workflow_event = writer.present(value)
+        case .activity(let value):
+            raw.pointee.variant_case.rawValue = 3
+            raw.pointee.activity = writer.present(value)
+        case .nexusOperation(let value):
+            raw.pointee.variant_case.rawValue = 4
+            raw.pointee.nexus_operation = writer.present(value)
         case .workflow(let value):
             raw.pointee.variant_case.rawValue = 5
             raw.pointee.workflow = writer.present(value)
@@ -902,5 +912,137 @@ extension Temporal.Link.Workflow: ProtobufMapped {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal.Link {
+    public struct Activity: Equatable, Sendable {
+        public var namespace: String
+        public var activityID: String
+        public var runID: String
+
+        public init(namespace: String = "", activityID: String = "", runID: String = "") {
+            self.namespace = namespace
+            self.activityID = activityID
+            self.runID = runID
+        }
+    }
+}
+
+extension Temporal.Link.Activity: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__Activity
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__activity__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.Activity.namespace"),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "temporal.api.common.v1.Link.Activity.activity_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Activity.run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.activity_id = writer.text(self.activityID)
+        raw.pointee.run_id = writer.text(self.runID)
+    }
+}
+
+extension Temporal.Link {
+    public struct NexusOperation: Equatable, Sendable {
+        public var namespace: String
+        public var operationID: String
+        public var runID: String
+
+        public init(namespace: String = "", operationID: String = "", runID: String = "") {
+            self.namespace = namespace
+            self.operationID = operationID
+            self.runID = runID
+        }
+    }
+}
+
+extension Temporal.Link.NexusOperation: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__NexusOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__nexus_operation__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.NexusOperation.namespace"),
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.common.v1.Link.NexusOperation.operation_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.NexusOperation.run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.run_id = writer.text(self.runID)
+    }
+}
+
+extension Temporal {
+    /// Who learns of the end of a workflow.
+    public struct Callback: ComparedByEncoding {
+        public var nexus: Temporal.Callback.Nexus?
+        public var links: [[UInt8]]
+
+        public init(nexus: Temporal.Callback.Nexus? = nil, links: [[UInt8]] = []) {
+            self.nexus = nexus
+            self.links = links
+        }
+    }
+}
+
+extension Temporal.Callback: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__Callback
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__callback__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.Callback" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__callback__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            nexus: try FieldReader.message(raw.pointee.nexus),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.nexus = writer.message(self.nexus)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    }
+}
+
+extension Temporal.Callback {
+    public struct Nexus: Equatable, Sendable {
+        public var url: String
+        public var header: [String: String]
+
+        public init(url: String = "", header: [String: String] = [:]) {
+            self.url = url
+            self.header = header
+        }
+    }
+}
+
+extension Temporal.Callback.Nexus: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Callback__Nexus
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__callback__nexus__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            url: try FieldReader.text(raw.pointee.url, "temporal.api.common.v1.Callback.Nexus.url"),
+            header: try FieldReader.map(raw.pointee.n_header, raw.pointee.header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.Callback.Nexus.header"), try FieldReader.text(entry.pointee.value, "temporal.api.common.v1.Callback.Nexus.header")) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.url = writer.text(self.url)
+        raw.pointee.n_header = self.header.count
+        raw.pointee.header = writer.map(self.header, FieldWriter.precedes) { (entry, key, value) in temporal__api__common__v1__callback__nexus__header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
     }
 }

@@ -1105,6 +1105,148 @@ extension Temporal {
 }
 
 extension Temporal {
+    public enum CallbackState: ProtobufEnum {
+        case unspecified
+        case standby
+        case scheduled
+        case backingOff
+        case failed
+        case succeeded
+        case blocked
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .standby
+            case 2: self = .scheduled
+            case 3: self = .backingOff
+            case 4: self = .failed
+            case 5: self = .succeeded
+            case 6: self = .blocked
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .standby: 1
+            case .scheduled: 2
+            case .backingOff: 3
+            case .failed: 4
+            case .succeeded: 5
+            case .blocked: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum PendingNexusOperationState: ProtobufEnum {
+        case unspecified
+        case scheduled
+        case backingOff
+        case started
+        case blocked
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .scheduled
+            case 2: self = .backingOff
+            case 3: self = .started
+            case 4: self = .blocked
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .scheduled: 1
+            case .backingOff: 2
+            case .started: 3
+            case .blocked: 4
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum NexusOperationCancellationState: ProtobufEnum {
+        case unspecified
+        case scheduled
+        case backingOff
+        case succeeded
+        case failed
+        case timedOut
+        case blocked
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .scheduled
+            case 2: self = .backingOff
+            case 3: self = .succeeded
+            case 4: self = .failed
+            case 5: self = .timedOut
+            case 6: self = .blocked
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .scheduled: 1
+            case .backingOff: 2
+            case .succeeded: 3
+            case .failed: 4
+            case .timedOut: 5
+            case .blocked: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum NexusHandlerErrorRetryBehavior: ProtobufEnum {
+        case unspecified
+        case retryable
+        case nonRetryable
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .retryable
+            case 2: self = .nonRetryable
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .retryable: 1
+            case .nonRetryable: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
     public enum QueryRejectCondition: ProtobufEnum {
         case unspecified
         case none

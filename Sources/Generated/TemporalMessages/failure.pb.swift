@@ -35,6 +35,8 @@ extension Temporal.Failure {
         case terminatedFailureInfo([UInt8])
         case serverFailureInfo(Temporal.ServerFailureInfo)
         case resetWorkflowFailureInfo([UInt8])
+        case nexusOperationExecutionFailureInfo(Temporal.NexusOperationFailureInfo)
+        case nexusHandlerFailureInfo(Temporal.NexusHandlerFailureInfo)
     }
 }
 
@@ -80,6 +82,8 @@ extension Temporal.Failure.FailureInfo {
         case 8: .terminatedFailureInfo(FieldReader.bytes(raw.pointee.terminated_failure_info))
         case 9: .serverFailureInfo(try FieldReader.present(raw.pointee.server_failure_info, "temporal.api.failure.v1.Failure.server_failure_info"))
         case 10: .resetWorkflowFailureInfo(FieldReader.bytes(raw.pointee.reset_workflow_failure_info))
+        case 13: .nexusOperationExecutionFailureInfo(try FieldReader.present(raw.pointee.nexus_operation_execution_failure_info, "temporal.api.failure.v1.Failure.nexus_operation_execution_failure_info"))
+        case 14: .nexusHandlerFailureInfo(try FieldReader.present(raw.pointee.nexus_handler_failure_info, "temporal.api.failure.v1.Failure.nexus_handler_failure_info"))
         default: nil
         }
     }
@@ -104,6 +108,12 @@ extension Temporal.Failure.FailureInfo {
         case .resetWorkflowFailureInfo(let value):
             raw.pointee.failure_info_case.rawValue = 10
             raw.pointee.reset_workflow_failure_info = writer.bytes(value)
+        case .nexusOperationExecutionFailureInfo(let value):
+            raw.pointee.failure_info_case.rawValue = 13
+            raw.pointee.nexus_operation_execution_failure_info = writer.present(value)
+        case .nexusHandlerFailureInfo(let value):
+            raw.pointee.failure_info_case.rawValue = 14
+            raw.pointee.nexus_handler_failure_info = writer.present(value)
         }
     }
 }
@@ -225,5 +235,95 @@ extension Temporal.ServerFailureInfo: ProtobufMessage {
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.non_retryable = self.nonRetryable ? 1 : 0
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationFailureInfo: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var operationID: String
+        public var operationToken: String
+
+        public init(scheduledEventID: Int64 = 0, endpoint: String = "", service: String = "", operation: String = "", operationID: String = "", operationToken: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.operationID = operationID
+            self.operationToken = operationToken
+        }
+    }
+}
+
+extension Temporal.NexusOperationFailureInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Failure__V1__NexusOperationFailureInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__failure__v1__nexus_operation_failure_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.failure.v1.NexusOperationFailureInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__failure__v1__nexus_operation_failure_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.failure.v1.NexusOperationFailureInfo.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.failure.v1.NexusOperationFailureInfo.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.failure.v1.NexusOperationFailureInfo.operation"),
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.failure.v1.NexusOperationFailureInfo.operation_id"),
+            operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.failure.v1.NexusOperationFailureInfo.operation_token"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.operation_token = writer.text(self.operationToken)
+    }
+}
+
+extension Temporal {
+    public struct NexusHandlerFailureInfo: ComparedByEncoding {
+        public var type: String
+        public var retryBehavior: Temporal.NexusHandlerErrorRetryBehavior
+
+        public init(type: String = "", retryBehavior: Temporal.NexusHandlerErrorRetryBehavior = .unspecified) {
+            self.type = type
+            self.retryBehavior = retryBehavior
+        }
+    }
+}
+
+extension Temporal.NexusHandlerFailureInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Failure__V1__NexusHandlerFailureInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__failure__v1__nexus_handler_failure_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.failure.v1.NexusHandlerFailureInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__failure__v1__nexus_handler_failure_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            type: try FieldReader.text(raw.pointee.type, "temporal.api.failure.v1.NexusHandlerFailureInfo.type"),
+            retryBehavior: Temporal.NexusHandlerErrorRetryBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_behavior.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.type = writer.text(self.type)
+        raw.pointee.retry_behavior = .init(rawValue: .init(truncatingIfNeeded: self.retryBehavior.rawValue))
     }
 }

@@ -73,6 +73,15 @@ extension Temporal.HistoryEvent {
         case requestCancelExternalWorkflowExecutionInitiatedEventAttributes(Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes)
         case requestCancelExternalWorkflowExecutionFailedEventAttributes(Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes)
         case externalWorkflowExecutionCancelRequestedEventAttributes(Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes)
+        case nexusOperationScheduledEventAttributes(Temporal.NexusOperationScheduledEventAttributes)
+        case nexusOperationStartedEventAttributes(Temporal.NexusOperationStartedEventAttributes)
+        case nexusOperationCompletedEventAttributes(Temporal.NexusOperationCompletedEventAttributes)
+        case nexusOperationFailedEventAttributes(Temporal.NexusOperationFailedEventAttributes)
+        case nexusOperationCanceledEventAttributes(Temporal.NexusOperationCanceledEventAttributes)
+        case nexusOperationTimedOutEventAttributes(Temporal.NexusOperationTimedOutEventAttributes)
+        case nexusOperationCancelRequestedEventAttributes(Temporal.NexusOperationCancelRequestedEventAttributes)
+        case nexusOperationCancelRequestCompletedEventAttributes(Temporal.NexusOperationCancelRequestCompletedEventAttributes)
+        case nexusOperationCancelRequestFailedEventAttributes(Temporal.NexusOperationCancelRequestFailedEventAttributes)
         case workflowExecutionUpdateAcceptedEventAttributes(Temporal.WorkflowExecutionUpdateAcceptedEventAttributes)
         case workflowExecutionUpdateCompletedEventAttributes(Temporal.WorkflowExecutionUpdateCompletedEventAttributes)
         case workflowExecutionUpdateAdmittedEventAttributes(Temporal.WorkflowExecutionUpdateAdmittedEventAttributes)
@@ -162,6 +171,15 @@ extension Temporal.HistoryEvent.Attributes {
         case 30: .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(try FieldReader.present(raw.pointee.request_cancel_external_workflow_execution_initiated_event_attributes, "temporal.api.history.v1.HistoryEvent.request_cancel_external_workflow_execution_initiated_event_attributes"))
         case 31: .requestCancelExternalWorkflowExecutionFailedEventAttributes(try FieldReader.present(raw.pointee.request_cancel_external_workflow_execution_failed_event_attributes, "temporal.api.history.v1.HistoryEvent.request_cancel_external_workflow_execution_failed_event_attributes"))
         case 32: .externalWorkflowExecutionCancelRequestedEventAttributes(try FieldReader.present(raw.pointee.external_workflow_execution_cancel_requested_event_attributes, "temporal.api.history.v1.HistoryEvent.external_workflow_execution_cancel_requested_event_attributes"))
+        case 53: .nexusOperationScheduledEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_scheduled_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_scheduled_event_attributes"))
+        case 54: .nexusOperationStartedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_started_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_started_event_attributes"))
+        case 55: .nexusOperationCompletedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_completed_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_completed_event_attributes"))
+        case 56: .nexusOperationFailedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_failed_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_failed_event_attributes"))
+        case 57: .nexusOperationCanceledEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_canceled_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_canceled_event_attributes"))
+        case 58: .nexusOperationTimedOutEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_timed_out_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_timed_out_event_attributes"))
+        case 59: .nexusOperationCancelRequestedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_cancel_requested_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_cancel_requested_event_attributes"))
+        case 61: .nexusOperationCancelRequestCompletedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_cancel_request_completed_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_cancel_request_completed_event_attributes"))
+        case 62: .nexusOperationCancelRequestFailedEventAttributes(try FieldReader.present(raw.pointee.nexus_operation_cancel_request_failed_event_attributes, "temporal.api.history.v1.HistoryEvent.nexus_operation_cancel_request_failed_event_attributes"))
         case 46: .workflowExecutionUpdateAcceptedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_accepted_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_accepted_event_attributes"))
         case 48: .workflowExecutionUpdateCompletedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_completed_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_completed_event_attributes"))
         case 52: .workflowExecutionUpdateAdmittedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_admitted_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_admitted_event_attributes"))
@@ -295,6 +313,33 @@ extension Temporal.HistoryEvent.Attributes {
         case .externalWorkflowExecutionCancelRequestedEventAttributes(let value):
             raw.pointee.attributes_case.rawValue = 32
             raw.pointee.external_workflow_execution_cancel_requested_event_attributes = writer.present(value)
+        case .nexusOperationScheduledEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 53
+            raw.pointee.nexus_operation_scheduled_event_attributes = writer.present(value)
+        case .nexusOperationStartedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 54
+            raw.pointee.nexus_operation_started_event_attributes = writer.present(value)
+        case .nexusOperationCompletedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 55
+            raw.pointee.nexus_operation_completed_event_attributes = writer.present(value)
+        case .nexusOperationFailedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 56
+            raw.pointee.nexus_operation_failed_event_attributes = writer.present(value)
+        case .nexusOperationCanceledEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 57
+            raw.pointee.nexus_operation_canceled_event_attributes = writer.present(value)
+        case .nexusOperationTimedOutEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 58
+            raw.pointee.nexus_operation_timed_out_event_attributes = writer.present(value)
+        case .nexusOperationCancelRequestedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 59
+            raw.pointee.nexus_operation_cancel_requested_event_attributes = writer.present(value)
+        case .nexusOperationCancelRequestCompletedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 61
+            raw.pointee.nexus_operation_cancel_request_completed_event_attributes = writer.present(value)
+        case .nexusOperationCancelRequestFailedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 62
+            raw.pointee.nexus_operation_cancel_request_failed_event_attributes = writer.present(value)
         case .workflowExecutionUpdateAcceptedEventAttributes(let value):
             raw.pointee.attributes_case.rawValue = 46
             raw.pointee.workflow_execution_update_accepted_event_attributes = writer.present(value)
@@ -341,9 +386,11 @@ extension Temporal {
         public var workflowID: String
         public var rootWorkflowExecution: Temporal.WorkflowExecution?
         public var priority: [UInt8]
+        public var completionCallbacks: [Temporal.Callback]
+        public var propagatedNexusSerializationContext: [UInt8]
         public var eagerExecutionAccepted: Bool
 
-        public init(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], eagerExecutionAccepted: Bool = false) {
+        public init(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], eagerExecutionAccepted: Bool = false) {
             self.workflowType = workflowType
             self.parentWorkflowNamespace = parentWorkflowNamespace
             self.parentWorkflowExecution = parentWorkflowExecution
@@ -372,6 +419,8 @@ extension Temporal {
             self.workflowID = workflowID
             self.rootWorkflowExecution = rootWorkflowExecution
             self.priority = priority
+            self.completionCallbacks = completionCallbacks
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
             self.eagerExecutionAccepted = eagerExecutionAccepted
         }
     }
@@ -420,6 +469,8 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.history.v1.WorkflowExecutionStartedEventAttributes.workflow_id"),
             rootWorkflowExecution: try FieldReader.message(raw.pointee.root_workflow_execution),
             priority: FieldReader.bytes(raw.pointee.priority),
+            completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionStartedEventAttributes.completion_callbacks") },
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context),
             eagerExecutionAccepted: raw.pointee.eager_execution_accepted != 0)
     }
 
@@ -452,6 +503,9 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.root_workflow_execution = writer.message(self.rootWorkflowExecution)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
+        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
         raw.pointee.eager_execution_accepted = self.eagerExecutionAccepted ? 1 : 0
     }
 }
@@ -2524,9 +2578,11 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
 extension Temporal {
     public struct WorkflowExecutionOptionsUpdatedEventAttributes: ComparedByEncoding {
         public var attachedRequestID: String
+        public var attachedCompletionCallbacks: [Temporal.Callback]
 
-        public init(attachedRequestID: String = "") {
+        public init(attachedRequestID: String = "", attachedCompletionCallbacks: [Temporal.Callback] = []) {
             self.attachedRequestID = attachedRequestID
+            self.attachedCompletionCallbacks = attachedCompletionCallbacks
         }
     }
 }
@@ -2546,11 +2602,420 @@ extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessa
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            attachedRequestID: try FieldReader.text(raw.pointee.attached_request_id, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_request_id"))
+            attachedRequestID: try FieldReader.text(raw.pointee.attached_request_id, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_request_id"),
+            attachedCompletionCallbacks: try FieldReader.list(raw.pointee.n_attached_completion_callbacks, raw.pointee.attached_completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_completion_callbacks") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.attached_request_id = writer.text(self.attachedRequestID)
+        raw.pointee.n_attached_completion_callbacks = self.attachedCompletionCallbacks.count
+        raw.pointee.attached_completion_callbacks = writer.list(self.attachedCompletionCallbacks) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationScheduledEventAttributes: ComparedByEncoding {
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var input: [UInt8]
+        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var nexusHeader: [String: String]
+        public var workflowTaskCompletedEventID: Int64
+        public var requestID: String
+        public var endpointID: String
+        public var scheduleToStartTimeout: Temporal.Duration?
+        public var startToCloseTimeout: Temporal.Duration?
+
+        public init(endpoint: String = "", service: String = "", operation: String = "", input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, nexusHeader: [String: String] = [:], workflowTaskCompletedEventID: Int64 = 0, requestID: String = "", endpointID: String = "", scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.input = input
+            self.scheduleToCloseTimeout = scheduleToCloseTimeout
+            self.nexusHeader = nexusHeader
+            self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
+            self.requestID = requestID
+            self.endpointID = endpointID
+            self.scheduleToStartTimeout = scheduleToStartTimeout
+            self.startToCloseTimeout = startToCloseTimeout
+        }
+    }
+}
+
+extension Temporal.NexusOperationScheduledEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationScheduledEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_scheduled_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationScheduledEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_scheduled_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.operation"),
+            input: FieldReader.bytes(raw.pointee.input),
+            scheduleToCloseTimeout: try FieldReader.message(raw.pointee.schedule_to_close_timeout),
+            nexusHeader: try FieldReader.map(raw.pointee.n_nexus_header, raw.pointee.nexus_header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.nexus_header"), try FieldReader.text(entry.pointee.value, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.nexus_header")) },
+            workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id,
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.request_id"),
+            endpointID: try FieldReader.text(raw.pointee.endpoint_id, "temporal.api.history.v1.NexusOperationScheduledEventAttributes.endpoint_id"),
+            scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout),
+            startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.input = writer.bytes(self.input)
+        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
+        raw.pointee.n_nexus_header = self.nexusHeader.count
+        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.endpoint_id = writer.text(self.endpointID)
+        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationStartedEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var operationID: String
+        public var requestID: String
+        public var operationToken: String
+
+        public init(scheduledEventID: Int64 = 0, operationID: String = "", requestID: String = "", operationToken: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.operationID = operationID
+            self.requestID = requestID
+            self.operationToken = operationToken
+        }
+    }
+}
+
+extension Temporal.NexusOperationStartedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationStartedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_started_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationStartedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_started_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.history.v1.NexusOperationStartedEventAttributes.operation_id"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationStartedEventAttributes.request_id"),
+            operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.history.v1.NexusOperationStartedEventAttributes.operation_token"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.operation_token = writer.text(self.operationToken)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCompletedEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var result: [UInt8]
+        public var requestID: String
+
+        public init(scheduledEventID: Int64 = 0, result: [UInt8] = [], requestID: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.result = result
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.NexusOperationCompletedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationCompletedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_completed_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationCompletedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_completed_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            result: FieldReader.bytes(raw.pointee.result),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCompletedEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.result = writer.bytes(self.result)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationFailedEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var failure: [UInt8]
+        public var requestID: String
+
+        public init(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.failure = failure
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.NexusOperationFailedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationFailedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_failed_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationFailedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_failed_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            failure: FieldReader.bytes(raw.pointee.failure),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationFailedEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.failure = writer.bytes(self.failure)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCanceledEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var failure: [UInt8]
+        public var requestID: String
+
+        public init(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.failure = failure
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.NexusOperationCanceledEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationCanceledEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_canceled_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationCanceledEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_canceled_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            failure: FieldReader.bytes(raw.pointee.failure),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCanceledEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.failure = writer.bytes(self.failure)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationTimedOutEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var failure: [UInt8]
+        public var requestID: String
+
+        public init(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") {
+            self.scheduledEventID = scheduledEventID
+            self.failure = failure
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.NexusOperationTimedOutEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationTimedOutEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_timed_out_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            failure: FieldReader.bytes(raw.pointee.failure),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationTimedOutEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.failure = writer.bytes(self.failure)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCancelRequestedEventAttributes: ComparedByEncoding {
+        public var scheduledEventID: Int64
+        public var workflowTaskCompletedEventID: Int64
+
+        public init(scheduledEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0) {
+            self.scheduledEventID = scheduledEventID
+            self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
+        }
+    }
+}
+
+extension Temporal.NexusOperationCancelRequestedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationCancelRequestedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCancelRequestCompletedEventAttributes: ComparedByEncoding {
+        public var requestedEventID: Int64
+        public var workflowTaskCompletedEventID: Int64
+        public var scheduledEventID: Int64
+
+        public init(requestedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, scheduledEventID: Int64 = 0) {
+            self.requestedEventID = requestedEventID
+            self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
+            self.scheduledEventID = scheduledEventID
+        }
+    }
+}
+
+extension Temporal.NexusOperationCancelRequestCompletedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationCancelRequestCompletedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestedEventID: raw.pointee.requested_event_id,
+            workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id,
+            scheduledEventID: raw.pointee.scheduled_event_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requested_event_id = self.requestedEventID
+        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCancelRequestFailedEventAttributes: ComparedByEncoding {
+        public var requestedEventID: Int64
+        public var workflowTaskCompletedEventID: Int64
+        public var failure: [UInt8]
+        public var scheduledEventID: Int64
+
+        public init(requestedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, failure: [UInt8] = [], scheduledEventID: Int64 = 0) {
+            self.requestedEventID = requestedEventID
+            self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
+            self.failure = failure
+            self.scheduledEventID = scheduledEventID
+        }
+    }
+}
+
+extension Temporal.NexusOperationCancelRequestFailedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.NexusOperationCancelRequestFailedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestedEventID: raw.pointee.requested_event_id,
+            workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id,
+            failure: FieldReader.bytes(raw.pointee.failure),
+            scheduledEventID: raw.pointee.scheduled_event_id)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requested_event_id = self.requestedEventID
+        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+        raw.pointee.failure = writer.bytes(self.failure)
+        raw.pointee.scheduled_event_id = self.scheduledEventID
     }
 }
 

@@ -396,6 +396,356 @@ extension Temporal.ClusterMetadata: ProtobufMessage {
     }
 }
 
+extension Temporal {
+    public struct GetNexusEndpointRequest: ComparedByEncoding {
+        public var id: String
+
+        public init(id: String = "") {
+            self.id = id
+        }
+    }
+}
+
+extension Temporal.GetNexusEndpointRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__get_nexus_endpoint_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.GetNexusEndpointRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__get_nexus_endpoint_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "temporal.api.operatorservice.v1.GetNexusEndpointRequest.id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.id = writer.text(self.id)
+    }
+}
+
+extension Temporal {
+    public struct GetNexusEndpointResponse: ComparedByEncoding {
+        public var endpoint: Temporal.Endpoint?
+
+        public init(endpoint: Temporal.Endpoint? = nil) {
+            self.endpoint = endpoint
+        }
+    }
+}
+
+extension Temporal.GetNexusEndpointResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__get_nexus_endpoint_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.GetNexusEndpointResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__get_nexus_endpoint_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.message(raw.pointee.endpoint))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.message(self.endpoint)
+    }
+}
+
+extension Temporal {
+    public struct CreateNexusEndpointRequest: ComparedByEncoding {
+        public var spec: Temporal.EndpointSpec?
+
+        public init(spec: Temporal.EndpointSpec? = nil) {
+            self.spec = spec
+        }
+    }
+}
+
+extension Temporal.CreateNexusEndpointRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__create_nexus_endpoint_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.CreateNexusEndpointRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__create_nexus_endpoint_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            spec: try FieldReader.message(raw.pointee.spec))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.spec = writer.message(self.spec)
+    }
+}
+
+extension Temporal {
+    public struct CreateNexusEndpointResponse: ComparedByEncoding {
+        public var endpoint: Temporal.Endpoint?
+
+        public init(endpoint: Temporal.Endpoint? = nil) {
+            self.endpoint = endpoint
+        }
+    }
+}
+
+extension Temporal.CreateNexusEndpointResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__create_nexus_endpoint_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.CreateNexusEndpointResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__create_nexus_endpoint_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.message(raw.pointee.endpoint))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.message(self.endpoint)
+    }
+}
+
+extension Temporal {
+    public struct UpdateNexusEndpointRequest: ComparedByEncoding {
+        public var id: String
+        public var version: Int64
+        public var spec: Temporal.EndpointSpec?
+
+        public init(id: String = "", version: Int64 = 0, spec: Temporal.EndpointSpec? = nil) {
+            self.id = id
+            self.version = version
+            self.spec = spec
+        }
+    }
+}
+
+extension Temporal.UpdateNexusEndpointRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__update_nexus_endpoint_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.UpdateNexusEndpointRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__update_nexus_endpoint_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "temporal.api.operatorservice.v1.UpdateNexusEndpointRequest.id"),
+            version: raw.pointee.version,
+            spec: try FieldReader.message(raw.pointee.spec))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.id = writer.text(self.id)
+        raw.pointee.version = self.version
+        raw.pointee.spec = writer.message(self.spec)
+    }
+}
+
+extension Temporal {
+    public struct UpdateNexusEndpointResponse: ComparedByEncoding {
+        public var endpoint: Temporal.Endpoint?
+
+        public init(endpoint: Temporal.Endpoint? = nil) {
+            self.endpoint = endpoint
+        }
+    }
+}
+
+extension Temporal.UpdateNexusEndpointResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__update_nexus_endpoint_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.UpdateNexusEndpointResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__update_nexus_endpoint_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.message(raw.pointee.endpoint))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.message(self.endpoint)
+    }
+}
+
+extension Temporal {
+    public struct DeleteNexusEndpointRequest: ComparedByEncoding {
+        public var id: String
+        public var version: Int64
+
+        public init(id: String = "", version: Int64 = 0) {
+            self.id = id
+            self.version = version
+        }
+    }
+}
+
+extension Temporal.DeleteNexusEndpointRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.DeleteNexusEndpointRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__delete_nexus_endpoint_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            id: try FieldReader.text(raw.pointee.id, "temporal.api.operatorservice.v1.DeleteNexusEndpointRequest.id"),
+            version: raw.pointee.version)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.id = writer.text(self.id)
+        raw.pointee.version = self.version
+    }
+}
+
+extension Temporal {
+    public struct DeleteNexusEndpointResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.DeleteNexusEndpointResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.DeleteNexusEndpointResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__delete_nexus_endpoint_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct ListNexusEndpointsRequest: ComparedByEncoding {
+        public var pageSize: Int32
+        public var nextPageToken: [UInt8]
+        public var name: String
+
+        public init(pageSize: Int32 = 0, nextPageToken: [UInt8] = [], name: String = "") {
+            self.pageSize = pageSize
+            self.nextPageToken = nextPageToken
+            self.name = name
+        }
+    }
+}
+
+extension Temporal.ListNexusEndpointsRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__list_nexus_endpoints_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.ListNexusEndpointsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__list_nexus_endpoints_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            pageSize: raw.pointee.page_size,
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            name: try FieldReader.text(raw.pointee.name, "temporal.api.operatorservice.v1.ListNexusEndpointsRequest.name"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.page_size = self.pageSize
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.name = writer.text(self.name)
+    }
+}
+
+extension Temporal {
+    public struct ListNexusEndpointsResponse: ComparedByEncoding {
+        public var nextPageToken: [UInt8]
+        public var endpoints: [Temporal.Endpoint]
+
+        public init(nextPageToken: [UInt8] = [], endpoints: [Temporal.Endpoint] = []) {
+            self.nextPageToken = nextPageToken
+            self.endpoints = endpoints
+        }
+    }
+}
+
+extension Temporal.ListNexusEndpointsResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__operatorservice__v1__list_nexus_endpoints_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.operatorservice.v1.ListNexusEndpointsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__operatorservice__v1__list_nexus_endpoints_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            endpoints: try FieldReader.list(raw.pointee.n_endpoints, raw.pointee.endpoints) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListNexusEndpointsResponse.endpoints") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.n_endpoints = self.endpoints.count
+        raw.pointee.endpoints = writer.list(self.endpoints) { element in writer.present(element) }
+    }
+}
+
 /// The paths of `temporal.api.operatorservice.v1.OperatorService`.
 public enum TemporalOperatorServicePath {
     public static let listClusters = "/temporal.api.operatorservice.v1.OperatorService/ListClusters"

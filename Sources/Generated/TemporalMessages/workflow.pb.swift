@@ -125,14 +125,16 @@ extension Temporal {
         public var originalStartTime: Temporal.Timestamp?
         public var resetRunID: String
         public var requestIDInfos: [String: Temporal.RequestIdInfo]
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:]) {
+        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:], propagatedNexusSerializationContext: [UInt8] = []) {
             self.executionExpirationTime = executionExpirationTime
             self.runExpirationTime = runExpirationTime
             self.cancelRequested = cancelRequested
             self.originalStartTime = originalStartTime
             self.resetRunID = resetRunID
             self.requestIDInfos = requestIDInfos
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -157,7 +159,8 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
             cancelRequested: raw.pointee.cancel_requested != 0,
             originalStartTime: try FieldReader.message(raw.pointee.original_start_time),
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.reset_run_id"),
-            requestIDInfos: try FieldReader.map(raw.pointee.n_request_id_infos, raw.pointee.request_id_infos) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.request_id_infos"), try FieldReader.messageOrBlank(entry.pointee.value)) })
+            requestIDInfos: try FieldReader.map(raw.pointee.n_request_id_infos, raw.pointee.request_id_infos) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.request_id_infos"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -168,6 +171,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
         raw.pointee.reset_run_id = writer.text(self.resetRunID)
         raw.pointee.n_request_id_infos = self.requestIDInfos.count
         raw.pointee.request_id_infos = writer.map(self.requestIDInfos, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -503,13 +507,321 @@ extension Temporal.PendingActivityInfo.PauseInfo.Manual: ProtobufMapped {
 }
 
 extension Temporal {
+    public struct CallbackInfo: ComparedByEncoding {
+        public var callback: Temporal.Callback?
+        public var trigger: Temporal.CallbackInfo.Trigger?
+        public var registrationTime: Temporal.Timestamp?
+        public var state: Temporal.CallbackState
+        public var attempt: Int32
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptFailure: [UInt8]
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var requestID: String
+
+        public init(callback: Temporal.Callback? = nil, trigger: Temporal.CallbackInfo.Trigger? = nil, registrationTime: Temporal.Timestamp? = nil, state: Temporal.CallbackState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, requestID: String = "") {
+            self.callback = callback
+            self.trigger = trigger
+            self.registrationTime = registrationTime
+            self.state = state
+            self.attempt = attempt
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.lastAttemptFailure = lastAttemptFailure
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.CallbackInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__CallbackInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__callback_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.CallbackInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__callback_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            callback: try FieldReader.message(raw.pointee.callback),
+            trigger: try FieldReader.message(raw.pointee.trigger),
+            registrationTime: try FieldReader.message(raw.pointee.registration_time),
+            state: Temporal.CallbackState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            attempt: raw.pointee.attempt,
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            lastAttemptFailure: FieldReader.bytes(raw.pointee.last_attempt_failure),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflow.v1.CallbackInfo.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.callback = writer.message(self.callback)
+        raw.pointee.trigger = writer.message(self.trigger)
+        raw.pointee.registration_time = writer.message(self.registrationTime)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.attempt = self.attempt
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal.CallbackInfo {
+    public struct WorkflowClosed: Equatable, Sendable {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.CallbackInfo.WorkflowClosed: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__callback_info__workflow_closed__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal.CallbackInfo {
+    public struct UpdateWorkflowExecutionCompleted: Equatable, Sendable {
+        public var updateID: String
+
+        public init(updateID: String = "") {
+            self.updateID = updateID
+        }
+    }
+}
+
+extension Temporal.CallbackInfo.UpdateWorkflowExecutionCompleted: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            updateID: try FieldReader.text(raw.pointee.update_id, "temporal.api.workflow.v1.CallbackInfo.UpdateWorkflowExecutionCompleted.update_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.update_id = writer.text(self.updateID)
+    }
+}
+
+extension Temporal.CallbackInfo {
+    public struct Trigger: Equatable, Sendable {
+        public var variant: Variant?
+
+        public init(variant: Variant? = nil) {
+            self.variant = variant
+        }
+    }
+}
+
+extension Temporal.CallbackInfo.Trigger {
+    public enum Variant: Equatable, Sendable {
+        case workflowClosed(Temporal.CallbackInfo.WorkflowClosed)
+        case updateWorkflowExecutionCompleted(Temporal.CallbackInfo.UpdateWorkflowExecutionCompleted)
+    }
+}
+
+extension Temporal.CallbackInfo.Trigger: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__CallbackInfo__Trigger
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__callback_info__trigger__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            variant: try Variant.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.variant?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.CallbackInfo.Trigger.Variant {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.CallbackInfo.Trigger.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.variant_case.rawValue {
+        case 1: .workflowClosed(try FieldReader.present(raw.pointee.workflow_closed, "temporal.api.workflow.v1.CallbackInfo.Trigger.workflow_closed"))
+        case 2: .updateWorkflowExecutionCompleted(try FieldReader.present(raw.pointee.update_workflow_execution_completed, "temporal.api.workflow.v1.CallbackInfo.Trigger.update_workflow_execution_completed"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.CallbackInfo.Trigger.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .workflowClosed(let value):
+            raw.pointee.variant_case.rawValue = 1
+            raw.pointee.workflow_closed = writer.present(value)
+        case .updateWorkflowExecutionCompleted(let value):
+            raw.pointee.variant_case.rawValue = 2
+            raw.pointee.update_workflow_execution_completed = writer.present(value)
+        }
+    }
+}
+
+extension Temporal {
+    public struct PendingNexusOperationInfo: ComparedByEncoding {
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var operationID: String
+        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var scheduledTime: Temporal.Timestamp?
+        public var state: Temporal.PendingNexusOperationState
+        public var attempt: Int32
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptFailure: [UInt8]
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var cancellationInfo: Temporal.NexusOperationCancellationInfo?
+        public var scheduledEventID: Int64
+        public var operationToken: String
+        public var scheduleToStartTimeout: Temporal.Duration?
+        public var startToCloseTimeout: Temporal.Duration?
+
+        public init(endpoint: String = "", service: String = "", operation: String = "", operationID: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduledTime: Temporal.Timestamp? = nil, state: Temporal.PendingNexusOperationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, cancellationInfo: Temporal.NexusOperationCancellationInfo? = nil, scheduledEventID: Int64 = 0, operationToken: String = "", scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.operationID = operationID
+            self.scheduleToCloseTimeout = scheduleToCloseTimeout
+            self.scheduledTime = scheduledTime
+            self.state = state
+            self.attempt = attempt
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.lastAttemptFailure = lastAttemptFailure
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+            self.cancellationInfo = cancellationInfo
+            self.scheduledEventID = scheduledEventID
+            self.operationToken = operationToken
+            self.scheduleToStartTimeout = scheduleToStartTimeout
+            self.startToCloseTimeout = startToCloseTimeout
+        }
+    }
+}
+
+extension Temporal.PendingNexusOperationInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__PendingNexusOperationInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__pending_nexus_operation_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.PendingNexusOperationInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__pending_nexus_operation_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.workflow.v1.PendingNexusOperationInfo.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.workflow.v1.PendingNexusOperationInfo.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.workflow.v1.PendingNexusOperationInfo.operation"),
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.workflow.v1.PendingNexusOperationInfo.operation_id"),
+            scheduleToCloseTimeout: try FieldReader.message(raw.pointee.schedule_to_close_timeout),
+            scheduledTime: try FieldReader.message(raw.pointee.scheduled_time),
+            state: Temporal.PendingNexusOperationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            attempt: raw.pointee.attempt,
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            lastAttemptFailure: FieldReader.bytes(raw.pointee.last_attempt_failure),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
+            cancellationInfo: try FieldReader.message(raw.pointee.cancellation_info),
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.workflow.v1.PendingNexusOperationInfo.operation_token"),
+            scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout),
+            startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
+        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.attempt = self.attempt
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+        raw.pointee.cancellation_info = writer.message(self.cancellationInfo)
+        raw.pointee.scheduled_event_id = self.scheduledEventID
+        raw.pointee.operation_token = writer.text(self.operationToken)
+        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationCancellationInfo: ComparedByEncoding {
+        public var requestedTime: Temporal.Timestamp?
+        public var state: Temporal.NexusOperationCancellationState
+        public var attempt: Int32
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptFailure: [UInt8]
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+
+        public init(requestedTime: Temporal.Timestamp? = nil, state: Temporal.NexusOperationCancellationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil) {
+            self.requestedTime = requestedTime
+            self.state = state
+            self.attempt = attempt
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.lastAttemptFailure = lastAttemptFailure
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+        }
+    }
+}
+
+extension Temporal.NexusOperationCancellationInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__NexusOperationCancellationInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__nexus_operation_cancellation_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.NexusOperationCancellationInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__nexus_operation_cancellation_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestedTime: try FieldReader.message(raw.pointee.requested_time),
+            state: Temporal.NexusOperationCancellationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            attempt: raw.pointee.attempt,
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            lastAttemptFailure: FieldReader.bytes(raw.pointee.last_attempt_failure),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requested_time = writer.message(self.requestedTime)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.attempt = self.attempt
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+    }
+}
+
+extension Temporal {
     public struct OnConflictOptions: ComparedByEncoding {
         public var attachRequestID: Bool
         public var attachLinks: Bool
+        public var attachCompletionCallbacks: Bool
 
-        public init(attachRequestID: Bool = false, attachLinks: Bool = false) {
+        public init(attachRequestID: Bool = false, attachLinks: Bool = false, attachCompletionCallbacks: Bool = false) {
             self.attachRequestID = attachRequestID
             self.attachLinks = attachLinks
+            self.attachCompletionCallbacks = attachCompletionCallbacks
         }
     }
 }
@@ -530,12 +842,14 @@ extension Temporal.OnConflictOptions: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             attachRequestID: raw.pointee.attach_request_id != 0,
-            attachLinks: raw.pointee.attach_links != 0)
+            attachLinks: raw.pointee.attach_links != 0,
+            attachCompletionCallbacks: raw.pointee.attach_completion_callbacks != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.attach_request_id = self.attachRequestID ? 1 : 0
         raw.pointee.attach_links = self.attachLinks ? 1 : 0
+        raw.pointee.attach_completion_callbacks = self.attachCompletionCallbacks ? 1 : 0
     }
 }
 

@@ -710,8 +710,10 @@ extension Temporal {
         public var priority: [UInt8]
         public var links: [[UInt8]]
         public var onConflictOptions: Temporal.OnConflictOptions?
+        public var completionCallbacks: [Temporal.Callback]
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -735,6 +737,8 @@ extension Temporal {
             self.priority = priority
             self.links = links
             self.onConflictOptions = onConflictOptions
+            self.completionCallbacks = completionCallbacks
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -776,7 +780,9 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
             priority: FieldReader.bytes(raw.pointee.priority),
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            onConflictOptions: try FieldReader.message(raw.pointee.on_conflict_options))
+            onConflictOptions: try FieldReader.message(raw.pointee.on_conflict_options),
+            completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartWorkflowExecutionRequest.completion_callbacks") },
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -804,6 +810,9 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.n_links = self.links.count
         raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
         raw.pointee.on_conflict_options = writer.message(self.onConflictOptions)
+        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
+        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -1032,10 +1041,12 @@ extension Temporal {
     public struct GetWorkflowExecutionHistoryResponse: ComparedByEncoding {
         public var history: [UInt8]
         public var nextPageToken: [UInt8]
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(history: [UInt8] = [], nextPageToken: [UInt8] = []) {
+        public init(history: [UInt8] = [], nextPageToken: [UInt8] = [], propagatedNexusSerializationContext: [UInt8] = []) {
             self.history = history
             self.nextPageToken = nextPageToken
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -1056,13 +1067,15 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             history: FieldReader.bytes(raw.pointee.history),
-            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
+            nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.history = writer.bytes(self.history)
         raw.pointee._history_case.rawValue = 1
         raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -3813,14 +3826,18 @@ extension Temporal {
         public var pendingChildren: [Temporal.PendingChildExecutionInfo]
         public var pendingWorkflowTask: Temporal.PendingWorkflowTaskInfo?
         public var workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo?
+        public var callbacks: [Temporal.CallbackInfo]
+        public var pendingNexusOperations: [Temporal.PendingNexusOperationInfo]
 
-        public init(executionConfig: Temporal.WorkflowExecutionConfig? = nil, workflowExecutionInfo: Temporal.WorkflowExecutionInfo? = nil, pendingActivities: [Temporal.PendingActivityInfo] = [], pendingChildren: [Temporal.PendingChildExecutionInfo] = [], pendingWorkflowTask: Temporal.PendingWorkflowTaskInfo? = nil, workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo? = nil) {
+        public init(executionConfig: Temporal.WorkflowExecutionConfig? = nil, workflowExecutionInfo: Temporal.WorkflowExecutionInfo? = nil, pendingActivities: [Temporal.PendingActivityInfo] = [], pendingChildren: [Temporal.PendingChildExecutionInfo] = [], pendingWorkflowTask: Temporal.PendingWorkflowTaskInfo? = nil, workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo? = nil, callbacks: [Temporal.CallbackInfo] = [], pendingNexusOperations: [Temporal.PendingNexusOperationInfo] = []) {
             self.executionConfig = executionConfig
             self.workflowExecutionInfo = workflowExecutionInfo
             self.pendingActivities = pendingActivities
             self.pendingChildren = pendingChildren
             self.pendingWorkflowTask = pendingWorkflowTask
             self.workflowExtendedInfo = workflowExtendedInfo
+            self.callbacks = callbacks
+            self.pendingNexusOperations = pendingNexusOperations
         }
     }
 }
@@ -3845,7 +3862,9 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
             pendingActivities: try FieldReader.list(raw.pointee.n_pending_activities, raw.pointee.pending_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.pending_activities") },
             pendingChildren: try FieldReader.list(raw.pointee.n_pending_children, raw.pointee.pending_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.pending_children") },
             pendingWorkflowTask: try FieldReader.message(raw.pointee.pending_workflow_task),
-            workflowExtendedInfo: try FieldReader.message(raw.pointee.workflow_extended_info))
+            workflowExtendedInfo: try FieldReader.message(raw.pointee.workflow_extended_info),
+            callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.callbacks") },
+            pendingNexusOperations: try FieldReader.list(raw.pointee.n_pending_nexus_operations, raw.pointee.pending_nexus_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.pending_nexus_operations") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -3857,6 +3876,247 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
         raw.pointee.pending_children = writer.list(self.pendingChildren) { element in writer.present(element) }
         raw.pointee.pending_workflow_task = writer.message(self.pendingWorkflowTask)
         raw.pointee.workflow_extended_info = writer.message(self.workflowExtendedInfo)
+        raw.pointee.n_callbacks = self.callbacks.count
+        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
+        raw.pointee.n_pending_nexus_operations = self.pendingNexusOperations.count
+        raw.pointee.pending_nexus_operations = writer.list(self.pendingNexusOperations) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct PollNexusTaskQueueRequest: ComparedByEncoding {
+        public var namespace: String
+        public var identity: String
+        public var taskQueue: Temporal.TaskQueue?
+        public var workerInstanceKey: String
+        public var workerHeartbeat: [[UInt8]]
+
+        public init(namespace: String = "", identity: String = "", taskQueue: Temporal.TaskQueue? = nil, workerInstanceKey: String = "", workerHeartbeat: [[UInt8]] = []) {
+            self.namespace = namespace
+            self.identity = identity
+            self.taskQueue = taskQueue
+            self.workerInstanceKey = workerInstanceKey
+            self.workerHeartbeat = workerHeartbeat
+        }
+    }
+}
+
+extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__poll_nexus_task_queue_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest.namespace"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest.identity"),
+            taskQueue: try FieldReader.message(raw.pointee.task_queue),
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest.worker_instance_key"),
+            workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.task_queue = writer.message(self.taskQueue)
+        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+        raw.pointee.n_worker_heartbeat = self.workerHeartbeat.count
+        raw.pointee.worker_heartbeat = writer.list(self.workerHeartbeat) { element in writer.bytes(element) }
+    }
+}
+
+extension Temporal {
+    public struct PollNexusTaskQueueResponse: ComparedByEncoding {
+        public var taskToken: [UInt8]
+        public var request: Temporal.NexusRequest?
+
+        public init(taskToken: [UInt8] = [], request: Temporal.NexusRequest? = nil) {
+            self.taskToken = taskToken
+            self.request = request
+        }
+    }
+}
+
+extension Temporal.PollNexusTaskQueueResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.PollNexusTaskQueueResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__poll_nexus_task_queue_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            taskToken: FieldReader.bytes(raw.pointee.task_token),
+            request: try FieldReader.message(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.task_token = writer.bytes(self.taskToken)
+        raw.pointee.request = writer.message(self.request)
+    }
+}
+
+extension Temporal {
+    public struct RespondNexusTaskCompletedRequest: ComparedByEncoding {
+        public var namespace: String
+        public var identity: String
+        public var taskToken: [UInt8]
+        public var response: Temporal.NexusResponse?
+
+        public init(namespace: String = "", identity: String = "", taskToken: [UInt8] = [], response: Temporal.NexusResponse? = nil) {
+            self.namespace = namespace
+            self.identity = identity
+            self.taskToken = taskToken
+            self.response = response
+        }
+    }
+}
+
+extension Temporal.RespondNexusTaskCompletedRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RespondNexusTaskCompletedRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__respond_nexus_task_completed_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondNexusTaskCompletedRequest.namespace"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondNexusTaskCompletedRequest.identity"),
+            taskToken: FieldReader.bytes(raw.pointee.task_token),
+            response: try FieldReader.message(raw.pointee.response))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.task_token = writer.bytes(self.taskToken)
+        raw.pointee.response = writer.message(self.response)
+    }
+}
+
+extension Temporal {
+    public struct RespondNexusTaskCompletedResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.RespondNexusTaskCompletedResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RespondNexusTaskCompletedResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__respond_nexus_task_completed_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct RespondNexusTaskFailedRequest: ComparedByEncoding {
+        public var namespace: String
+        public var identity: String
+        public var taskToken: [UInt8]
+        public var error: Temporal.HandlerError?
+        public var failure: [UInt8]
+
+        public init(namespace: String = "", identity: String = "", taskToken: [UInt8] = [], error: Temporal.HandlerError? = nil, failure: [UInt8] = []) {
+            self.namespace = namespace
+            self.identity = identity
+            self.taskToken = taskToken
+            self.error = error
+            self.failure = failure
+        }
+    }
+}
+
+extension Temporal.RespondNexusTaskFailedRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RespondNexusTaskFailedRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__respond_nexus_task_failed_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondNexusTaskFailedRequest.namespace"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondNexusTaskFailedRequest.identity"),
+            taskToken: FieldReader.bytes(raw.pointee.task_token),
+            error: try FieldReader.message(raw.pointee.error),
+            failure: FieldReader.bytes(raw.pointee.failure))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.task_token = writer.bytes(self.taskToken)
+        raw.pointee.error = writer.message(self.error)
+        raw.pointee.failure = writer.bytes(self.failure)
+    }
+}
+
+extension Temporal {
+    public struct RespondNexusTaskFailedResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.RespondNexusTaskFailedResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.RespondNexusTaskFailedResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__respond_nexus_task_failed_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
     }
 }
 

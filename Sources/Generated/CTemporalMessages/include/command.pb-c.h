@@ -35,6 +35,9 @@ typedef struct Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAtt
 typedef struct Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes;
 typedef struct Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes;
 typedef struct Temporal__Api__Command__V1__ProtocolMessageCommandAttributes Temporal__Api__Command__V1__ProtocolMessageCommandAttributes;
+typedef struct Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes;
+typedef struct Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry;
+typedef struct Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes;
 
 
 /* --- enums --- */
@@ -58,7 +61,9 @@ typedef enum {
   TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_START_CHILD_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES = 12,
   TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES = 13,
   TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES = 9,
-  TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_PROTOCOL_MESSAGE_COMMAND_ATTRIBUTES = 15
+  TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_PROTOCOL_MESSAGE_COMMAND_ATTRIBUTES = 15,
+  TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES = 18,
+  TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES_REQUEST_CANCEL_NEXUS_OPERATION_COMMAND_ATTRIBUTES = 19
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES__CASE)
 } Temporal__Api__Command__V1__Command__AttributesCase;
 
@@ -84,6 +89,8 @@ struct  Temporal__Api__Command__V1__Command
     Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes *signal_external_workflow_execution_command_attributes;
     Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *request_cancel_external_workflow_execution_command_attributes;
     Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *protocol_message_command_attributes;
+    Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *schedule_nexus_operation_command_attributes;
+    Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *request_cancel_nexus_operation_command_attributes;
   };
 };
 #define TEMPORAL__API__COMMAND__V1__COMMAND__INIT \
@@ -306,6 +313,45 @@ struct  Temporal__Api__Command__V1__ProtocolMessageCommandAttributes
 #define TEMPORAL__API__COMMAND__V1__PROTOCOL_MESSAGE_COMMAND_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__protocol_message_command_attributes__descriptor) \
     , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__COMMAND__V1__SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES__NEXUS_HEADER_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes
+{
+  ProtobufCMessage base;
+  char *endpoint;
+  char *service;
+  char *operation;
+  ProtobufCBinaryData input;
+  Temporal__Api__Common__V1__Duration *schedule_to_close_timeout;
+  size_t n_nexus_header;
+  Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry **nexus_header;
+  Temporal__Api__Common__V1__Duration *schedule_to_start_timeout;
+  Temporal__Api__Common__V1__Duration *start_to_close_timeout;
+};
+#define TEMPORAL__API__COMMAND__V1__SCHEDULE_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0,NULL, NULL, NULL }
+
+
+struct  Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+};
+#define TEMPORAL__API__COMMAND__V1__REQUEST_CANCEL_NEXUS_OPERATION_COMMAND_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor) \
+    , 0 }
 
 
 /* Temporal__Api__Command__V1__Command methods */
@@ -615,6 +661,47 @@ Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *
 void   temporal__api__command__v1__protocol_message_command_attributes__free_unpacked
                      (Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry methods */
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry         *message);
+/* Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes methods */
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__init
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes         *message);
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__get_packed_size
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message);
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__command__v1__schedule_nexus_operation_command_attributes__pack_to_buffer
+                     (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *
+       temporal__api__command__v1__schedule_nexus_operation_command_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__command__v1__schedule_nexus_operation_command_attributes__free_unpacked
+                     (Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes methods */
+void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__init
+                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes         *message);
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__get_packed_size
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message);
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__pack_to_buffer
+                     (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *
+       temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__free_unpacked
+                     (Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Command__V1__Command_Closure)
@@ -668,6 +755,15 @@ typedef void (*Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutio
 typedef void (*Temporal__Api__Command__V1__ProtocolMessageCommandAttributes_Closure)
                  (const Temporal__Api__Command__V1__ProtocolMessageCommandAttributes *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry_Closure)
+                 (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes__NexusHeaderEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes_Closure)
+                 (const Temporal__Api__Command__V1__ScheduleNexusOperationCommandAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes_Closure)
+                 (const Temporal__Api__Command__V1__RequestCancelNexusOperationCommandAttributes *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -691,6 +787,9 @@ extern const ProtobufCMessageDescriptor temporal__api__command__v1__start_child_
 extern const ProtobufCMessageDescriptor temporal__api__command__v1__signal_external_workflow_execution_command_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__command__v1__request_cancel_external_workflow_execution_command_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__command__v1__protocol_message_command_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__command__v1__request_cancel_nexus_operation_command_attributes__descriptor;
 
 PROTOBUF_C__END_DECLS
 

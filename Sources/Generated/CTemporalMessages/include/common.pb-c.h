@@ -41,6 +41,11 @@ typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent Temporal__Api__Com
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference;
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference;
 typedef struct Temporal__Api__Common__V1__Link__Workflow Temporal__Api__Common__V1__Link__Workflow;
+typedef struct Temporal__Api__Common__V1__Link__Activity Temporal__Api__Common__V1__Link__Activity;
+typedef struct Temporal__Api__Common__V1__Link__NexusOperation Temporal__Api__Common__V1__Link__NexusOperation;
+typedef struct Temporal__Api__Common__V1__Callback Temporal__Api__Common__V1__Callback;
+typedef struct Temporal__Api__Common__V1__Callback__Nexus Temporal__Api__Common__V1__Callback__Nexus;
+typedef struct Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry;
 
 
 /* --- enums --- */
@@ -370,9 +375,35 @@ struct  Temporal__Api__Common__V1__Link__Workflow
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
+struct  Temporal__Api__Common__V1__Link__Activity
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *activity_id;
+  char *run_id;
+};
+#define TEMPORAL__API__COMMON__V1__LINK__ACTIVITY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__activity__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Common__V1__Link__NexusOperation
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *operation_id;
+  char *run_id;
+};
+#define TEMPORAL__API__COMMON__V1__LINK__NEXUS_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__nexus_operation__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 typedef enum {
   TEMPORAL__API__COMMON__V1__LINK__VARIANT__NOT_SET = 0,
   TEMPORAL__API__COMMON__V1__LINK__VARIANT_WORKFLOW_EVENT = 1,
+  TEMPORAL__API__COMMON__V1__LINK__VARIANT_ACTIVITY = 3,
+  TEMPORAL__API__COMMON__V1__LINK__VARIANT_NEXUS_OPERATION = 4,
   TEMPORAL__API__COMMON__V1__LINK__VARIANT_WORKFLOW = 5
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__COMMON__V1__LINK__VARIANT__CASE)
 } Temporal__Api__Common__V1__Link__VariantCase;
@@ -386,12 +417,52 @@ struct  Temporal__Api__Common__V1__Link
   Temporal__Api__Common__V1__Link__VariantCase variant_case;
   union {
     Temporal__Api__Common__V1__Link__WorkflowEvent *workflow_event;
+    Temporal__Api__Common__V1__Link__Activity *activity;
+    Temporal__Api__Common__V1__Link__NexusOperation *nexus_operation;
     Temporal__Api__Common__V1__Link__Workflow *workflow;
   };
 };
 #define TEMPORAL__API__COMMON__V1__LINK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__descriptor) \
     , TEMPORAL__API__COMMON__V1__LINK__VARIANT__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__COMMON__V1__CALLBACK__NEXUS__HEADER_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__callback__nexus__header_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Common__V1__Callback__Nexus
+{
+  ProtobufCMessage base;
+  char *url;
+  size_t n_header;
+  Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry **header;
+};
+#define TEMPORAL__API__COMMON__V1__CALLBACK__NEXUS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__callback__nexus__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+/*
+ * Who learns of the end of a workflow.
+ */
+struct  Temporal__Api__Common__V1__Callback
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__Callback__Nexus *nexus;
+  size_t n_links;
+  ProtobufCBinaryData *links;
+};
+#define TEMPORAL__API__COMMON__V1__CALLBACK__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__callback__descriptor) \
+    , NULL, 0,NULL }
 
 
 /* Temporal__Api__Common__V1__Duration methods */
@@ -738,6 +809,12 @@ void   temporal__api__common__v1__link__workflow_event__init
 /* Temporal__Api__Common__V1__Link__Workflow methods */
 void   temporal__api__common__v1__link__workflow__init
                      (Temporal__Api__Common__V1__Link__Workflow         *message);
+/* Temporal__Api__Common__V1__Link__Activity methods */
+void   temporal__api__common__v1__link__activity__init
+                     (Temporal__Api__Common__V1__Link__Activity         *message);
+/* Temporal__Api__Common__V1__Link__NexusOperation methods */
+void   temporal__api__common__v1__link__nexus_operation__init
+                     (Temporal__Api__Common__V1__Link__NexusOperation         *message);
 /* Temporal__Api__Common__V1__Link methods */
 void   temporal__api__common__v1__link__init
                      (Temporal__Api__Common__V1__Link         *message);
@@ -756,6 +833,31 @@ Temporal__Api__Common__V1__Link *
                       const uint8_t       *data);
 void   temporal__api__common__v1__link__free_unpacked
                      (Temporal__Api__Common__V1__Link *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry methods */
+void   temporal__api__common__v1__callback__nexus__header_entry__init
+                     (Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry         *message);
+/* Temporal__Api__Common__V1__Callback__Nexus methods */
+void   temporal__api__common__v1__callback__nexus__init
+                     (Temporal__Api__Common__V1__Callback__Nexus         *message);
+/* Temporal__Api__Common__V1__Callback methods */
+void   temporal__api__common__v1__callback__init
+                     (Temporal__Api__Common__V1__Callback         *message);
+size_t temporal__api__common__v1__callback__get_packed_size
+                     (const Temporal__Api__Common__V1__Callback   *message);
+size_t temporal__api__common__v1__callback__pack
+                     (const Temporal__Api__Common__V1__Callback   *message,
+                      uint8_t             *out);
+size_t temporal__api__common__v1__callback__pack_to_buffer
+                     (const Temporal__Api__Common__V1__Callback   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Common__V1__Callback *
+       temporal__api__common__v1__callback__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__common__v1__callback__free_unpacked
+                     (Temporal__Api__Common__V1__Callback *message,
                       ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
@@ -831,8 +933,23 @@ typedef void (*Temporal__Api__Common__V1__Link__WorkflowEvent_Closure)
 typedef void (*Temporal__Api__Common__V1__Link__Workflow_Closure)
                  (const Temporal__Api__Common__V1__Link__Workflow *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Link__Activity_Closure)
+                 (const Temporal__Api__Common__V1__Link__Activity *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Link__NexusOperation_Closure)
+                 (const Temporal__Api__Common__V1__Link__NexusOperation *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Common__V1__Link_Closure)
                  (const Temporal__Api__Common__V1__Link *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry_Closure)
+                 (const Temporal__Api__Common__V1__Callback__Nexus__HeaderEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Callback__Nexus_Closure)
+                 (const Temporal__Api__Common__V1__Callback__Nexus *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Callback_Closure)
+                 (const Temporal__Api__Common__V1__Callback *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -865,6 +982,11 @@ extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflo
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__event_reference__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__request_id_reference__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__activity__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__nexus_operation__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__callback__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__callback__nexus__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__callback__nexus__header_entry__descriptor;
 
 PROTOBUF_C__END_DECLS
 

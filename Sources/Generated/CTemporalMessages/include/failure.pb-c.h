@@ -21,6 +21,8 @@ typedef struct Temporal__Api__Failure__V1__Failure Temporal__Api__Failure__V1__F
 typedef struct Temporal__Api__Failure__V1__ApplicationFailureInfo Temporal__Api__Failure__V1__ApplicationFailureInfo;
 typedef struct Temporal__Api__Failure__V1__TimeoutFailureInfo Temporal__Api__Failure__V1__TimeoutFailureInfo;
 typedef struct Temporal__Api__Failure__V1__ServerFailureInfo Temporal__Api__Failure__V1__ServerFailureInfo;
+typedef struct Temporal__Api__Failure__V1__NexusOperationFailureInfo Temporal__Api__Failure__V1__NexusOperationFailureInfo;
+typedef struct Temporal__Api__Failure__V1__NexusHandlerFailureInfo Temporal__Api__Failure__V1__NexusHandlerFailureInfo;
 
 
 /* --- enums --- */
@@ -35,7 +37,9 @@ typedef enum {
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_CANCELED_FAILURE_INFO = 7,
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_TERMINATED_FAILURE_INFO = 8,
   TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_SERVER_FAILURE_INFO = 9,
-  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_RESET_WORKFLOW_FAILURE_INFO = 10
+  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_RESET_WORKFLOW_FAILURE_INFO = 10,
+  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_NEXUS_OPERATION_EXECUTION_FAILURE_INFO = 13,
+  TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO_NEXUS_HANDLER_FAILURE_INFO = 14
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__FAILURE__V1__FAILURE__FAILURE_INFO__CASE)
 } Temporal__Api__Failure__V1__Failure__FailureInfoCase;
 
@@ -58,6 +62,8 @@ struct  Temporal__Api__Failure__V1__Failure
     ProtobufCBinaryData terminated_failure_info;
     Temporal__Api__Failure__V1__ServerFailureInfo *server_failure_info;
     ProtobufCBinaryData reset_workflow_failure_info;
+    Temporal__Api__Failure__V1__NexusOperationFailureInfo *nexus_operation_execution_failure_info;
+    Temporal__Api__Failure__V1__NexusHandlerFailureInfo *nexus_handler_failure_info;
   };
 };
 #define TEMPORAL__API__FAILURE__V1__FAILURE__INIT \
@@ -101,6 +107,32 @@ struct  Temporal__Api__Failure__V1__ServerFailureInfo
 #define TEMPORAL__API__FAILURE__V1__SERVER_FAILURE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__failure__v1__server_failure_info__descriptor) \
     , 0 }
+
+
+struct  Temporal__Api__Failure__V1__NexusOperationFailureInfo
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  char *endpoint;
+  char *service;
+  char *operation;
+  char *operation_id;
+  char *operation_token;
+};
+#define TEMPORAL__API__FAILURE__V1__NEXUS_OPERATION_FAILURE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__failure__v1__nexus_operation_failure_info__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Failure__V1__NexusHandlerFailureInfo
+{
+  ProtobufCMessage base;
+  char *type;
+  Temporal__Api__Enums__V1__NexusHandlerErrorRetryBehavior retry_behavior;
+};
+#define TEMPORAL__API__FAILURE__V1__NEXUS_HANDLER_FAILURE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__failure__v1__nexus_handler_failure_info__descriptor) \
+    , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR__NEXUS_HANDLER_ERROR_RETRY_BEHAVIOR_UNSPECIFIED }
 
 
 /* Temporal__Api__Failure__V1__Failure methods */
@@ -179,6 +211,44 @@ Temporal__Api__Failure__V1__ServerFailureInfo *
 void   temporal__api__failure__v1__server_failure_info__free_unpacked
                      (Temporal__Api__Failure__V1__ServerFailureInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Failure__V1__NexusOperationFailureInfo methods */
+void   temporal__api__failure__v1__nexus_operation_failure_info__init
+                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo         *message);
+size_t temporal__api__failure__v1__nexus_operation_failure_info__get_packed_size
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message);
+size_t temporal__api__failure__v1__nexus_operation_failure_info__pack
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__failure__v1__nexus_operation_failure_info__pack_to_buffer
+                     (const Temporal__Api__Failure__V1__NexusOperationFailureInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Failure__V1__NexusOperationFailureInfo *
+       temporal__api__failure__v1__nexus_operation_failure_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__failure__v1__nexus_operation_failure_info__free_unpacked
+                     (Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Failure__V1__NexusHandlerFailureInfo methods */
+void   temporal__api__failure__v1__nexus_handler_failure_info__init
+                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo         *message);
+size_t temporal__api__failure__v1__nexus_handler_failure_info__get_packed_size
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message);
+size_t temporal__api__failure__v1__nexus_handler_failure_info__pack
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__failure__v1__nexus_handler_failure_info__pack_to_buffer
+                     (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Failure__V1__NexusHandlerFailureInfo *
+       temporal__api__failure__v1__nexus_handler_failure_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__failure__v1__nexus_handler_failure_info__free_unpacked
+                     (Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Failure__V1__Failure_Closure)
@@ -193,6 +263,12 @@ typedef void (*Temporal__Api__Failure__V1__TimeoutFailureInfo_Closure)
 typedef void (*Temporal__Api__Failure__V1__ServerFailureInfo_Closure)
                  (const Temporal__Api__Failure__V1__ServerFailureInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Failure__V1__NexusOperationFailureInfo_Closure)
+                 (const Temporal__Api__Failure__V1__NexusOperationFailureInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Failure__V1__NexusHandlerFailureInfo_Closure)
+                 (const Temporal__Api__Failure__V1__NexusHandlerFailureInfo *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -203,6 +279,8 @@ extern const ProtobufCMessageDescriptor temporal__api__failure__v1__failure__des
 extern const ProtobufCMessageDescriptor temporal__api__failure__v1__application_failure_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__failure__v1__timeout_failure_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__failure__v1__server_failure_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__failure__v1__nexus_operation_failure_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__failure__v1__nexus_handler_failure_info__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -63,6 +63,16 @@ typedef struct Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutio
 typedef struct Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes;
 typedef struct Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationScheduledEventAttributes Temporal__Api__History__V1__NexusOperationScheduledEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry;
+typedef struct Temporal__Api__History__V1__NexusOperationStartedEventAttributes Temporal__Api__History__V1__NexusOperationStartedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationCompletedEventAttributes Temporal__Api__History__V1__NexusOperationCompletedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationFailedEventAttributes Temporal__Api__History__V1__NexusOperationFailedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationCanceledEventAttributes Temporal__Api__History__V1__NexusOperationCanceledEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes;
+typedef struct Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes;
@@ -116,6 +126,15 @@ typedef enum {
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED_EVENT_ATTRIBUTES = 30,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_FAILED_EVENT_ATTRIBUTES = 31,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_EXTERNAL_WORKFLOW_EXECUTION_CANCEL_REQUESTED_EVENT_ATTRIBUTES = 32,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES = 53,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_STARTED_EVENT_ATTRIBUTES = 54,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_COMPLETED_EVENT_ATTRIBUTES = 55,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_FAILED_EVENT_ATTRIBUTES = 56,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_CANCELED_EVENT_ATTRIBUTES = 57,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_TIMED_OUT_EVENT_ATTRIBUTES = 58,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_CANCEL_REQUESTED_EVENT_ATTRIBUTES = 59,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_CANCEL_REQUEST_COMPLETED_EVENT_ATTRIBUTES = 61,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_NEXUS_OPERATION_CANCEL_REQUEST_FAILED_EVENT_ATTRIBUTES = 62,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ACCEPTED_EVENT_ATTRIBUTES = 46,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_COMPLETED_EVENT_ATTRIBUTES = 48,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ADMITTED_EVENT_ATTRIBUTES = 52,
@@ -177,6 +196,15 @@ struct  Temporal__Api__History__V1__HistoryEvent
     Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionInitiatedEventAttributes *request_cancel_external_workflow_execution_initiated_event_attributes;
     Temporal__Api__History__V1__RequestCancelExternalWorkflowExecutionFailedEventAttributes *request_cancel_external_workflow_execution_failed_event_attributes;
     Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEventAttributes *external_workflow_execution_cancel_requested_event_attributes;
+    Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *nexus_operation_scheduled_event_attributes;
+    Temporal__Api__History__V1__NexusOperationStartedEventAttributes *nexus_operation_started_event_attributes;
+    Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *nexus_operation_completed_event_attributes;
+    Temporal__Api__History__V1__NexusOperationFailedEventAttributes *nexus_operation_failed_event_attributes;
+    Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *nexus_operation_canceled_event_attributes;
+    Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *nexus_operation_timed_out_event_attributes;
+    Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *nexus_operation_cancel_requested_event_attributes;
+    Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *nexus_operation_cancel_request_completed_event_attributes;
+    Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *nexus_operation_cancel_request_failed_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateAcceptedEventAttributes *workflow_execution_update_accepted_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *workflow_execution_update_completed_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *workflow_execution_update_admitted_event_attributes;
@@ -219,11 +247,14 @@ struct  Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes
   char *workflow_id;
   Temporal__Api__Common__V1__WorkflowExecution *root_workflow_execution;
   ProtobufCBinaryData priority;
+  size_t n_completion_callbacks;
+  Temporal__Api__Common__V1__Callback **completion_callbacks;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
   protobuf_c_boolean eager_execution_accepted;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_STARTED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, NULL, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, 0 }
+    , NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, NULL, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, 0,NULL, {0,NULL}, 0 }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes
@@ -828,10 +859,141 @@ struct  Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttribut
 {
   ProtobufCMessage base;
   char *attached_request_id;
+  size_t n_attached_completion_callbacks;
+  Temporal__Api__Common__V1__Callback **attached_completion_callbacks;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES__NEXUS_HEADER_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationScheduledEventAttributes
+{
+  ProtobufCMessage base;
+  char *endpoint;
+  char *service;
+  char *operation;
+  ProtobufCBinaryData input;
+  Temporal__Api__Common__V1__Duration *schedule_to_close_timeout;
+  size_t n_nexus_header;
+  Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry **nexus_header;
+  int64_t workflow_task_completed_event_id;
+  char *request_id;
+  char *endpoint_id;
+  Temporal__Api__Common__V1__Duration *schedule_to_start_timeout;
+  Temporal__Api__Common__V1__Duration *start_to_close_timeout;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_SCHEDULED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL }
+
+
+struct  Temporal__Api__History__V1__NexusOperationStartedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  char *operation_id;
+  char *request_id;
+  char *operation_token;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_STARTED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationCompletedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  ProtobufCBinaryData result;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_COMPLETED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor) \
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationFailedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  ProtobufCBinaryData failure;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_FAILED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor) \
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationCanceledEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  ProtobufCBinaryData failure;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCELED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor) \
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  ProtobufCBinaryData failure;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_TIMED_OUT_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor) \
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t scheduled_event_id;
+  int64_t workflow_task_completed_event_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUESTED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor) \
+    , 0, 0 }
+
+
+struct  Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t requested_event_id;
+  int64_t workflow_task_completed_event_id;
+  int64_t scheduled_event_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_COMPLETED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor) \
+    , 0, 0, 0 }
+
+
+struct  Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes
+{
+  ProtobufCMessage base;
+  int64_t requested_event_id;
+  int64_t workflow_task_completed_event_id;
+  ProtobufCBinaryData failure;
+  int64_t scheduled_event_id;
+};
+#define TEMPORAL__API__HISTORY__V1__NEXUS_OPERATION_CANCEL_REQUEST_FAILED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor) \
+    , 0, 0, {0,NULL}, 0 }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes
@@ -1690,6 +1852,180 @@ Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *
 void   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__free_unpacked
                      (Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry methods */
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry         *message);
+/* Temporal__Api__History__V1__NexusOperationScheduledEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_scheduled_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *
+       temporal__api__history__v1__nexus_operation_scheduled_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_scheduled_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationStartedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_started_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_started_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationStartedEventAttributes *
+       temporal__api__history__v1__nexus_operation_started_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_started_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationCompletedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_completed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_completed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *
+       temporal__api__history__v1__nexus_operation_completed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_completed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationFailedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_failed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_failed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationFailedEventAttributes *
+       temporal__api__history__v1__nexus_operation_failed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_failed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationCanceledEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_canceled_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *
+       temporal__api__history__v1__nexus_operation_canceled_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_canceled_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_timed_out_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *
+       temporal__api__history__v1__nexus_operation_timed_out_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_timed_out_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes methods */
+void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__init
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes         *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *
+       temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes         *message);
@@ -1881,6 +2217,36 @@ typedef void (*Temporal__Api__History__V1__ExternalWorkflowExecutionCancelReques
 typedef void (*Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes_Closure)
                  (const Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *message,
                   void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationScheduledEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationScheduledEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationStartedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationStartedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationCompletedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationCompletedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationFailedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationFailedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationCanceledEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationCanceledEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationTimedOutEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationCancelRequestedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationCancelRequestCompletedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__NexusOperationCancelRequestFailedEventAttributes *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes_Closure)
                  (const Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *message,
                   void *closure_data);
@@ -1940,6 +2306,16 @@ extern const ProtobufCMessageDescriptor temporal__api__history__v1__request_canc
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__request_cancel_external_workflow_execution_failed_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_started_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_completed_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_failed_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_canceled_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_timed_out_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_requested_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_request_completed_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__nexus_operation_cancel_request_failed_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_admitted_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_accepted_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor;

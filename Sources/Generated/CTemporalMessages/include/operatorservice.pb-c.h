@@ -15,6 +15,7 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "enums.pb-c.h"
+#include "nexus.pb-c.h"
 
 typedef struct Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest;
 typedef struct Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse;
@@ -31,6 +32,16 @@ typedef struct Temporal__Api__Operatorservice__V1__DeleteNamespaceResponse Tempo
 typedef struct Temporal__Api__Operatorservice__V1__ListClustersRequest Temporal__Api__Operatorservice__V1__ListClustersRequest;
 typedef struct Temporal__Api__Operatorservice__V1__ListClustersResponse Temporal__Api__Operatorservice__V1__ListClustersResponse;
 typedef struct Temporal__Api__Operatorservice__V1__ClusterMetadata Temporal__Api__Operatorservice__V1__ClusterMetadata;
+typedef struct Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest;
+typedef struct Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse;
+typedef struct Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest;
+typedef struct Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse;
+typedef struct Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest;
+typedef struct Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse;
+typedef struct Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest;
+typedef struct Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse;
+typedef struct Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest;
+typedef struct Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse;
 
 
 /* --- enums --- */
@@ -202,6 +213,112 @@ struct  Temporal__Api__Operatorservice__V1__ClusterMetadata
 #define TEMPORAL__API__OPERATORSERVICE__V1__CLUSTER_METADATA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__cluster_metadata__descriptor) \
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest
+{
+  ProtobufCMessage base;
+  char *id;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Nexus__V1__Endpoint *endpoint;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__GET_NEXUS_ENDPOINT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor) \
+    , NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest
+{
+  ProtobufCMessage base;
+  Temporal__Api__Nexus__V1__EndpointSpec *spec;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor) \
+    , NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Nexus__V1__Endpoint *endpoint;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__CREATE_NEXUS_ENDPOINT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor) \
+    , NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest
+{
+  ProtobufCMessage base;
+  char *id;
+  int64_t version;
+  Temporal__Api__Nexus__V1__EndpointSpec *spec;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse
+{
+  ProtobufCMessage base;
+  Temporal__Api__Nexus__V1__Endpoint *endpoint;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__UPDATE_NEXUS_ENDPOINT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor) \
+    , NULL }
+
+
+struct  Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest
+{
+  ProtobufCMessage base;
+  char *id;
+  int64_t version;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__DELETE_NEXUS_ENDPOINT_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest
+{
+  ProtobufCMessage base;
+  int32_t page_size;
+  ProtobufCBinaryData next_page_token;
+  char *name;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor) \
+    , 0, {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData next_page_token;
+  size_t n_endpoints;
+  Temporal__Api__Nexus__V1__Endpoint **endpoints;
+};
+#define TEMPORAL__API__OPERATORSERVICE__V1__LIST_NEXUS_ENDPOINTS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor) \
+    , {0,NULL}, 0,NULL }
 
 
 /* Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest methods */
@@ -425,6 +542,196 @@ Temporal__Api__Operatorservice__V1__ClusterMetadata *
 void   temporal__api__operatorservice__v1__cluster_metadata__free_unpacked
                      (Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest methods */
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest         *message);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *
+       temporal__api__operatorservice__v1__get_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse methods */
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse         *message);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__get_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *
+       temporal__api__operatorservice__v1__get_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__get_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest methods */
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest         *message);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *
+       temporal__api__operatorservice__v1__create_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse methods */
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse         *message);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__create_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *
+       temporal__api__operatorservice__v1__create_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__create_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest methods */
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest         *message);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *
+       temporal__api__operatorservice__v1__update_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse methods */
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse         *message);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__update_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *
+       temporal__api__operatorservice__v1__update_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__update_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest methods */
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest         *message);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *
+       temporal__api__operatorservice__v1__delete_nexus_endpoint_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse methods */
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__init
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse         *message);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__delete_nexus_endpoint_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *
+       temporal__api__operatorservice__v1__delete_nexus_endpoint_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__delete_nexus_endpoint_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest methods */
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__init
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest         *message);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_request__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *
+       temporal__api__operatorservice__v1__list_nexus_endpoints_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_request__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse methods */
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__init
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse         *message);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__get_packed_size
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__operatorservice__v1__list_nexus_endpoints_response__pack_to_buffer
+                     (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *
+       temporal__api__operatorservice__v1__list_nexus_endpoints_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__operatorservice__v1__list_nexus_endpoints_response__free_unpacked
+                     (Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest_Closure)
@@ -471,6 +778,36 @@ typedef void (*Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure)
                   void *closure_data);
 typedef void (*Temporal__Api__Operatorservice__V1__ClusterMetadata_Closure)
                  (const Temporal__Api__Operatorservice__V1__ClusterMetadata *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest_Closure)
+                 (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse_Closure)
+                 (const Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -550,6 +887,16 @@ extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__dele
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_clusters_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__cluster_metadata__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor;
 extern const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor;
 
 PROTOBUF_C__END_DECLS

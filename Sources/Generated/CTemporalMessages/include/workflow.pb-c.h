@@ -28,6 +28,12 @@ typedef struct Temporal__Api__Workflow__V1__PendingChildExecutionInfo Temporal__
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo Temporal__Api__Workflow__V1__PendingActivityInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo__Manual;
+typedef struct Temporal__Api__Workflow__V1__CallbackInfo Temporal__Api__Workflow__V1__CallbackInfo;
+typedef struct Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed;
+typedef struct Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted;
+typedef struct Temporal__Api__Workflow__V1__CallbackInfo__Trigger Temporal__Api__Workflow__V1__CallbackInfo__Trigger;
+typedef struct Temporal__Api__Workflow__V1__PendingNexusOperationInfo Temporal__Api__Workflow__V1__PendingNexusOperationInfo;
+typedef struct Temporal__Api__Workflow__V1__NexusOperationCancellationInfo Temporal__Api__Workflow__V1__NexusOperationCancellationInfo;
 typedef struct Temporal__Api__Workflow__V1__OnConflictOptions Temporal__Api__Workflow__V1__OnConflictOptions;
 typedef struct Temporal__Api__Workflow__V1__RequestIdInfo Temporal__Api__Workflow__V1__RequestIdInfo;
 typedef struct Temporal__Api__Workflow__V1__ResetPoints Temporal__Api__Workflow__V1__ResetPoints;
@@ -108,10 +114,11 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo
   char *reset_run_id;
   size_t n_request_id_infos;
   Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry **request_id_infos;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_extended_info__descriptor) \
-    , NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL }
+    , NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionConfig
@@ -224,15 +231,114 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo
     , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, NULL, NULL, TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__NOT_SET, {0} }
 
 
+struct  Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__WORKFLOW_CLOSED__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__callback_info__workflow_closed__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted
+{
+  ProtobufCMessage base;
+  char *update_id;
+};
+#define TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__UPDATE_WORKFLOW_EXECUTION_COMPLETED__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__VARIANT__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__VARIANT_WORKFLOW_CLOSED = 1,
+  TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__VARIANT_UPDATE_WORKFLOW_EXECUTION_COMPLETED = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__VARIANT__CASE)
+} Temporal__Api__Workflow__V1__CallbackInfo__Trigger__VariantCase;
+
+struct  Temporal__Api__Workflow__V1__CallbackInfo__Trigger
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflow__V1__CallbackInfo__Trigger__VariantCase variant_case;
+  union {
+    Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed *workflow_closed;
+    Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted *update_workflow_execution_completed;
+  };
+};
+#define TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__callback_info__trigger__descriptor) \
+    , TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__TRIGGER__VARIANT__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflow__V1__CallbackInfo
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__Callback *callback;
+  Temporal__Api__Workflow__V1__CallbackInfo__Trigger *trigger;
+  Temporal__Api__Common__V1__Timestamp *registration_time;
+  Temporal__Api__Enums__V1__CallbackState state;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  ProtobufCBinaryData last_attempt_failure;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+  char *request_id;
+};
+#define TEMPORAL__API__WORKFLOW__V1__CALLBACK_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__callback_info__descriptor) \
+    , NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, 0, NULL, {0,NULL}, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflow__V1__PendingNexusOperationInfo
+{
+  ProtobufCMessage base;
+  char *endpoint;
+  char *service;
+  char *operation;
+  char *operation_id;
+  Temporal__Api__Common__V1__Duration *schedule_to_close_timeout;
+  Temporal__Api__Common__V1__Timestamp *scheduled_time;
+  Temporal__Api__Enums__V1__PendingNexusOperationState state;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  ProtobufCBinaryData last_attempt_failure;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+  Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *cancellation_info;
+  int64_t scheduled_event_id;
+  char *operation_token;
+  Temporal__Api__Common__V1__Duration *schedule_to_start_timeout;
+  Temporal__Api__Common__V1__Duration *start_to_close_timeout;
+};
+#define TEMPORAL__API__WORKFLOW__V1__PENDING_NEXUS_OPERATION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__pending_nexus_operation_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_UNSPECIFIED, 0, NULL, {0,NULL}, NULL, NULL, 0, (char *)protobuf_c_empty_string, NULL, NULL }
+
+
+struct  Temporal__Api__Workflow__V1__NexusOperationCancellationInfo
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__Timestamp *requested_time;
+  Temporal__Api__Enums__V1__NexusOperationCancellationState state;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  ProtobufCBinaryData last_attempt_failure;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+};
+#define TEMPORAL__API__WORKFLOW__V1__NEXUS_OPERATION_CANCELLATION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor) \
+    , NULL, TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_UNSPECIFIED, 0, NULL, {0,NULL}, NULL }
+
+
 struct  Temporal__Api__Workflow__V1__OnConflictOptions
 {
   ProtobufCMessage base;
   protobuf_c_boolean attach_request_id;
   protobuf_c_boolean attach_links;
+  protobuf_c_boolean attach_completion_callbacks;
 };
 #define TEMPORAL__API__WORKFLOW__V1__ON_CONFLICT_OPTIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__on_conflict_options__descriptor) \
-    , 0, 0 }
+    , 0, 0, 0 }
 
 
 struct  Temporal__Api__Workflow__V1__RequestIdInfo
@@ -431,6 +537,72 @@ Temporal__Api__Workflow__V1__PendingActivityInfo *
 void   temporal__api__workflow__v1__pending_activity_info__free_unpacked
                      (Temporal__Api__Workflow__V1__PendingActivityInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed methods */
+void   temporal__api__workflow__v1__callback_info__workflow_closed__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed         *message);
+/* Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted methods */
+void   temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted         *message);
+/* Temporal__Api__Workflow__V1__CallbackInfo__Trigger methods */
+void   temporal__api__workflow__v1__callback_info__trigger__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo__Trigger         *message);
+/* Temporal__Api__Workflow__V1__CallbackInfo methods */
+void   temporal__api__workflow__v1__callback_info__init
+                     (Temporal__Api__Workflow__V1__CallbackInfo         *message);
+size_t temporal__api__workflow__v1__callback_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message);
+size_t temporal__api__workflow__v1__callback_info__pack
+                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__callback_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__CallbackInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__CallbackInfo *
+       temporal__api__workflow__v1__callback_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__callback_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__CallbackInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__PendingNexusOperationInfo methods */
+void   temporal__api__workflow__v1__pending_nexus_operation_info__init
+                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo         *message);
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message);
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__pending_nexus_operation_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__PendingNexusOperationInfo *
+       temporal__api__workflow__v1__pending_nexus_operation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__pending_nexus_operation_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__NexusOperationCancellationInfo methods */
+void   temporal__api__workflow__v1__nexus_operation_cancellation_info__init
+                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo         *message);
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message);
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__nexus_operation_cancellation_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *
+       temporal__api__workflow__v1__nexus_operation_cancellation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__nexus_operation_cancellation_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__OnConflictOptions methods */
 void   temporal__api__workflow__v1__on_conflict_options__init
                      (Temporal__Api__Workflow__V1__OnConflictOptions         *message);
@@ -555,6 +727,24 @@ typedef void (*Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo_Closu
 typedef void (*Temporal__Api__Workflow__V1__PendingActivityInfo_Closure)
                  (const Temporal__Api__Workflow__V1__PendingActivityInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed_Closure)
+                 (const Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted_Closure)
+                 (const Temporal__Api__Workflow__V1__CallbackInfo__UpdateWorkflowExecutionCompleted *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__CallbackInfo__Trigger_Closure)
+                 (const Temporal__Api__Workflow__V1__CallbackInfo__Trigger *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__CallbackInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__CallbackInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__PendingNexusOperationInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__PendingNexusOperationInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__NexusOperationCancellationInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__NexusOperationCancellationInfo *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflow__V1__OnConflictOptions_Closure)
                  (const Temporal__Api__Workflow__V1__OnConflictOptions *message,
                   void *closure_data);
@@ -585,6 +775,12 @@ extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_chi
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__pause_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__pause_info__manual__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__workflow_closed__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__update_workflow_execution_completed__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__callback_info__trigger__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_nexus_operation_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__nexus_operation_cancellation_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__on_conflict_options__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__request_id_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_points__descriptor;

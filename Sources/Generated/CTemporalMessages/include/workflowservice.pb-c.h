@@ -21,6 +21,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "enums.pb-c.h"
 #include "filter.pb-c.h"
 #include "namespace.pb-c.h"
+#include "nexus.pb-c.h"
 #include "protocol.pb-c.h"
 #include "query.pb-c.h"
 #include "replication.pb-c.h"
@@ -120,6 +121,12 @@ typedef struct Temporal__Api__Workflowservice__V1__QueryWorkflowRequest Temporal
 typedef struct Temporal__Api__Workflowservice__V1__QueryWorkflowResponse Temporal__Api__Workflowservice__V1__QueryWorkflowResponse;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse;
+typedef struct Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest;
+typedef struct Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse;
+typedef struct Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest;
+typedef struct Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse;
+typedef struct Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest;
+typedef struct Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse;
 typedef struct Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit Temporal__Api__Workflowservice__V1__DescribeTaskQueueResponse__EffectiveRateLimit;
@@ -430,10 +437,13 @@ struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest
   size_t n_links;
   ProtobufCBinaryData *links;
   Temporal__Api__Workflow__V1__OnConflictOptions *on_conflict_options;
+  size_t n_completion_callbacks;
+  Temporal__Api__Common__V1__Callback **completion_callbacks;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse
@@ -510,6 +520,7 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse
 {
   ProtobufCMessage base;
   ProtobufCBinaryData next_page_token;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
   Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse__HistoryCase _history_case;
   union {
     ProtobufCBinaryData history;
@@ -517,7 +528,7 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor) \
-    , {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET, {0} }
+    , {0,NULL}, {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest
@@ -1413,10 +1424,85 @@ struct  Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse
   Temporal__Api__Workflow__V1__PendingChildExecutionInfo **pending_children;
   Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo *pending_workflow_task;
   Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *workflow_extended_info;
+  size_t n_callbacks;
+  Temporal__Api__Workflow__V1__CallbackInfo **callbacks;
+  size_t n_pending_nexus_operations;
+  Temporal__Api__Workflow__V1__PendingNexusOperationInfo **pending_nexus_operations;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor) \
-    , NULL, NULL, 0,NULL, 0,NULL, NULL, NULL }
+    , NULL, NULL, 0,NULL, 0,NULL, NULL, NULL, 0,NULL, 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *identity;
+  Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
+  char *worker_instance_key;
+  size_t n_worker_heartbeat;
+  ProtobufCBinaryData *worker_heartbeat;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData task_token;
+  Temporal__Api__Nexus__V1__Request *request;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor) \
+    , {0,NULL}, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *identity;
+  ProtobufCBinaryData task_token;
+  Temporal__Api__Nexus__V1__Response *response;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, NULL }
+
+
+struct  Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_COMPLETED_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *identity;
+  ProtobufCBinaryData task_token;
+  Temporal__Api__Nexus__V1__HandlerError *error;
+  ProtobufCBinaryData failure;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, NULL, {0,NULL} }
+
+
+struct  Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_NEXUS_TASK_FAILED_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor) \
+     }
 
 
 struct  Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest
@@ -3716,6 +3802,120 @@ Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *
 void   temporal__api__workflowservice__v1__describe_workflow_execution_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest methods */
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest         *message);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *
+       temporal__api__workflowservice__v1__poll_nexus_task_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse methods */
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__init
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse         *message);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__poll_nexus_task_queue_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *
+       temporal__api__workflowservice__v1__poll_nexus_task_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest methods */
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest         *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *
+       temporal__api__workflowservice__v1__respond_nexus_task_completed_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse methods */
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse         *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_completed_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *
+       temporal__api__workflowservice__v1__respond_nexus_task_completed_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__respond_nexus_task_completed_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest methods */
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest         *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *
+       temporal__api__workflowservice__v1__respond_nexus_task_failed_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse methods */
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__init
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse         *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__respond_nexus_task_failed_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *
+       temporal__api__workflowservice__v1__respond_nexus_task_failed_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__respond_nexus_task_failed_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest methods */
 void   temporal__api__workflowservice__v1__describe_task_queue_request__init
                      (Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest         *message);
@@ -4772,6 +4972,24 @@ typedef void (*Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequ
 typedef void (*Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *message,
                   void *closure_data);
@@ -5645,6 +5863,12 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__quer
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_workflow_execution_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_task_queue_response__effective_rate_limit__descriptor;

@@ -94,6 +94,7 @@ extension WaitReason {
         case .workflowTask: "for their code"
         case .activity: "for activities"
         case .paused: "for paused activities"
+        case .workflowPaused: "for the end of their pause"
         case .child: "for children"
         case .timer: "for timers"
         case .delayedStart: "for their start time"

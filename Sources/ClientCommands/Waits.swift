@@ -10,6 +10,9 @@ struct Waits {
 
     subscript(run: WorkflowSummary) -> RunWait? { byRun[run.runID.description] }
 
+    /// Raftoral's own API has a paused run as a running one.
+    func status(of run: WorkflowSummary) -> String { self[run]?.reason == .workflowPaused ? "paused" : "\(run.status)" }
+
     func text(of wait: RunWait) -> String {
         if wait.isStuck { return "▲ stuck: \(wait.summary)" }
         if let child = wait.stuckChildren.first { return "child \(child.workflowID), ▲ stuck: \(child.summary)" }

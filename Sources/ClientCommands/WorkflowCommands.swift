@@ -7,7 +7,7 @@ import RaftoralMessages
 package enum WorkflowCommands {
     package static let all: [any ParsableCommand.Type] = [
         Start.self, Result.self, Describe.self, List.self, Count.self, Signal.self, Cancel.self, Terminate.self,
-        Delete.self,
+        Pause.self, Unpause.self, Delete.self,
     ]
 
     struct Start: ClientCommand {
@@ -100,7 +100,8 @@ package enum WorkflowCommands {
         private func show(_ answer: DescribeWorkflowResponse, _ waits: Waits) {
             let summary = answer.summary
             Console.show("\(summary.workflowID), run \(summary.runID): \(summary.type) v\(summary.version)")
-            Console.show("status \(summary.status), owner node \(summary.ownerNodeID), epoch \(summary.epoch)")
+            Console.show(
+                "status \(waits.status(of: summary)), owner node \(summary.ownerNodeID), epoch \(summary.epoch)")
             if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }
             let end =
                 summary.status.isEnded ? ", took \(age(summary.startedMilliseconds, summary.endedMilliseconds))" : ""
@@ -163,7 +164,8 @@ package enum WorkflowCommands {
                 ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS", "AGE", "WAITS FOR"],
                 answer.workflows.map {
                     [
-                        $0.workflowID, "\($0.runID)", "\($0.type) v\($0.version)", "\($0.status)", "\($0.ownerNodeID)",
+                        $0.workflowID, "\($0.runID)", "\($0.type) v\($0.version)", waits.status(of: $0),
+                        "\($0.ownerNodeID)",
                         "\($0.checkpointCount)", age($0.startedMilliseconds, waits.nowMilliseconds),
                         waits[$0].map(waits.text) ?? "",
                     ]

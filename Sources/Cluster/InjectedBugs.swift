@@ -40,6 +40,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsSignals = NodeInjectedBugs(rawValue: 1 << 15)
     /// Signals may spoil one workflow task after the other.
     public static let neverProtectsTasks = NodeInjectedBugs(rawValue: 1 << 16)
+    /// Workers get the activities of a paused run.
+    public static let ignoresPauses = NodeInjectedBugs(rawValue: 1 << 31)
     /// An update that breaks its workflow task comes with the next one again.
     public static let keepsBreakingUpdates = NodeInjectedBugs(rawValue: 1 << 17)
     /// A run knows only the last 16 signals of the runs before it.

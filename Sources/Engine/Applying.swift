@@ -126,6 +126,7 @@ extension ExecutionMachine {
             .delete where !rules.readsStore, .configureQueue where !rules.readsStore,
             .startBatch where !rules.readsStore:
             throw .outdated
+        case .pause where !rules.readsStore, .unpause where !rules.readsStore: throw .outdated
         case .start(let start): return try apply(start, &change)
         case .signal(let signal):
             let found = try find(signal.request.workflowExecution)
@@ -144,6 +145,14 @@ extension ExecutionMachine {
             let run = try running(
                 terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
             return update(run, &change) { $0.terminate(terminate.request, &$1) }
+        case .pause(let pause):
+            return try update(running(pause.request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.pause(pause.request, &change)
+            }
+        case .unpause(let unpause):
+            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
+                try run.unpause(unpause.request, &change)
+            }
         case .startWorkflowTask(let start):
             return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
                 try run.startWorkflowTask(start, &change)

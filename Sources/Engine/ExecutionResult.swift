@@ -5,6 +5,8 @@ import RaftoralTemporalMessages
 public enum ExecutionEffect: Equatable, Sendable {
     /// A workflow task waits for a worker.
     case workflowTaskQueued(LogIndex)
+    /// A workflow task that waited for a worker waits no more.
+    case workflowTaskWithdrawn(LogIndex)
     /// An attempt of an activity waits for a worker.
     case activityQueued(LogIndex, scheduledEventID: Int64)
     /// An attempt that waited for a worker waits no more.

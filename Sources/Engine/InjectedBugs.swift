@@ -13,6 +13,8 @@ public struct EngineInjectedBugs: Sendable {
     public var forgetsRequests = false
     /// Signals may spoil one workflow task after the other.
     public var neverProtectsTasks = false
+    /// Workers get the activities of a paused run.
+    public var ignoresPauses = false
     /// An update that breaks its workflow task comes with the next one again.
     public var keepsBreakingUpdates = false
     /// A run knows only the last 16 signals of the runs before it.

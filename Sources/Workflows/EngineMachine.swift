@@ -286,6 +286,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
         engine.injectedBugs.ignoresEpochs = injectedBugs.contains(.ignoresEpochs)
+        engine.injectedBugs.ignoresPauses = injectedBugs.contains(.ignoresPauses)
         engine.injectedBugs.neverProtectsTasks = injectedBugs.contains(.neverProtectsTasks)
         engine.injectedBugs.keepsBreakingUpdates = injectedBugs.contains(.keepsBreakingUpdates)
         engine.injectedBugs.forgetsSignalsOfEarlierRuns = injectedBugs.contains(.forgetsSignalsOfEarlierRuns)

@@ -29,6 +29,21 @@ def schedules(p):
 
 
 @scene
+def pauses(p):
+    own = {"workflow_id": p.name, "reason": "r"}
+    p.attempt("PauseWorkflowExecution", **own)
+    p.run()
+    p.attempt("UnpauseWorkflowExecution", **own)
+    p.signal()
+    p.call("PauseWorkflowExecution", **own)
+    p.attempt("PauseWorkflowExecution", **own)
+    p.describe()
+    p.call("QueryWorkflow", execution=p.execution, query={"query_type": "state"})
+    p.call("UnpauseWorkflowExecution", **own)
+    p.task()
+
+
+@scene
 def batch_jobs(p):
     query = {"visibility_query": f"WorkflowId STARTS_WITH '{p.name}'", "reason": "r"}
     for name in "abc":

@@ -236,6 +236,18 @@ def test_a_reset_says_what_runs_again(tab, player, by):
 
 
 @by_both
+def test_a_workflow_is_paused_and_unpaused(tab, player, by):
+    player.run()
+    tab.open("run", id=player.name)
+    tab.begin("Pause workflow", reason="the bank is closed")
+    tab.confirm(by)
+    tab.shows("Paused", 'Waiting for the end of its pause: "the bank is closed"')
+    tab.begin("Unpause workflow", reason="the bank is open")
+    tab.confirm(by)
+    assert player.task().history.events[-3].workflow_execution_unpaused_event_attributes.reason == "the bank is open"
+
+
+@by_both
 def test_an_activity_is_retried_now_paused_and_unpaused(tab, player, by):
     player.run(player.schedule(retry_policy={"initial_interval": {"seconds": 3000}}))
     fail_activity(player)
@@ -461,7 +473,7 @@ def test_the_keyboard_suffices(tab, player):
     keys.press("j")
     keys.press("Enter")
     tab.shows("Reset…", within=tab.main.locator(".heading"))
-    for _ in range(6):
+    for _ in range(7):
         keys.press("Tab")
     expect(tab.button("Terminate")).to_be_focused()
     keys.press("Enter")

@@ -20,6 +20,10 @@ from temporal_scenes import SCENES
 # Adds its scenes.
 importlib.import_module("temporal_feature_scenes")
 
+# Temporal's server has these features turned off by default.
+SETTINGS = ["frontend.WorkflowPauseEnabled"]
+FEATURES = [f"--dynamic-config-value={name}=true" for name in SETTINGS]
+
 # The differences that are accepted, by reason: patterns for their subjects.
 EXCEPTIONS = {
     "announces a feature that we do not have": [
@@ -72,7 +76,7 @@ def plays(program, tmp_path_factory):
     with ThreadPoolExecutor(24) as executor:
         try:
             node = processes.node("--bootstrap")
-            reference = development_server(processes, "--search-attribute", "KeyA=Keyword", "--search-attribute", "NumA=Int")
+            reference = development_server(processes, "--search-attribute", "KeyA=Keyword", "--search-attribute", "NumA=Int", *FEATURES)
             types = {"KeyA": "INDEXED_VALUE_TYPE_KEYWORD", "NumA": "INDEXED_VALUE_TYPE_INT"}
             Player(node.wait_until_running().channel, "setup").call("AddSearchAttributes", search_attributes=types)
             with grpc.insecure_channel(reference) as theirs:

@@ -271,11 +271,13 @@ interface Calls {
   GetWorkflowExecutionHistory: Paged & { history?: { events?: HistoryEvent[] } };
   StartWorkflowExecution: Strings<"runId">;
   ResetWorkflowExecution: Strings<"runId">;
-  QueryWorkflow: { queryResult?: Payloads };
+  QueryWorkflow: { queryResult?: Payloads; queryRejected?: object };
   UpdateWorkflowExecution: { outcome?: Outcome };
   SignalWorkflowExecution: object;
   RequestCancelWorkflowExecution: object;
   TerminateWorkflowExecution: object;
+  PauseWorkflowExecution: object;
+  UnpauseWorkflowExecution: object;
   ResetActivityExecution: object;
   PauseActivityExecution: object;
   UnpauseActivityExecution: object;

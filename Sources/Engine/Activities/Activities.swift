@@ -63,7 +63,7 @@ extension Execution {
             PendingActivity(
                 scheduledEventID: scheduledID, attributes: activity, attempt: 1, scheduledMilliseconds: change.now,
                 attemptMilliseconds: change.now, isQueued: true,
-                optionByteCount: change.rules.boundsState ? Int64(activity.optionByteCount) : 0))
+                optionByteCount: change.rules.boundsState ? Int64(activity.optionByteCount) : 0, isHeld: isPaused))
         change.effects.append(.activityQueued(id.index, scheduledEventID: scheduledID))
         return scheduledID
     }
@@ -109,7 +109,7 @@ extension Execution {
             256 + request.workflowID.utf8.count + (request.workflowType?.name.utf8.count ?? 0) + request.priority.count
         var tokens: [TaskToken] = []
         for scheduledID in scheduledIDs {
-            guard let place = activities.place(ofEvent: scheduledID), activities[place].isQueued else { continue }
+            guard let place = activities.place(ofEvent: scheduledID), activities[place].isWaiting else { continue }
             if change.rules.readsStore, !mayBeginEagerly(activities[place]) { continue }
             left -= fixedByteCount + history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
@@ -364,7 +364,7 @@ extension Execution {
 
 extension PendingActivity {
     /// An attempt waits for a worker.
-    public var isWaiting: Bool { isQueued && startedIndex == 0 && pause == nil }
+    public var isWaiting: Bool { isQueued && startedIndex == 0 && pause == nil && !isHeld }
 
     /// When the whole activity times out; 0: never.
     var closeDeadlineMilliseconds: Int64 {
@@ -383,6 +383,8 @@ extension PendingActivity {
         // Of two that are due at the same time the first one counts.
         if startedIndex > 0 {
             consider(startedMilliseconds, attributes.startToCloseTimeout.milliseconds, .startToClose)
+        } else if isHeld {
+            return nil
         } else if isQueued {
             consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
         } else if pause == nil {

@@ -38,6 +38,8 @@ enum Target {
         case .cancel(let cancel):
             self.init(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
         case .terminate(let end): self.init(end.request.workflowExecution, orNewestOf: end.request.firstExecutionRunID)
+        case .pause(let pause): self.init(pause.request.run)
+        case .unpause(let unpause): self.init(unpause.request.run)
         case .update(let update): self.init(update.request.workflowExecution)
         case .reset(let reset): self = .workflow(id: reset.request.workflowExecution?.workflowID ?? "", runID: "")
         case .resetStickyQueue(let reset): self.init(reset.execution)

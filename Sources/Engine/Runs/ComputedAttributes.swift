@@ -15,9 +15,11 @@ extension Execution {
             show("BuildIds", ["unversioned"] + state.resetPoints.map { "unversioned:\($0.buildID)" })
         }
         let pausedTypes = Set(activities.compactMap { $0.pause == nil ? nil : $0.attributes.activityType?.name })
-        if !pausedTypes.isEmpty {
-            show("TemporalPauseInfo", pausedTypes.ordered().map { "property:activityType=\($0)" })
+        var pauses = pausedTypes.ordered().map { "property:activityType=\($0)" }
+        if let pause = currentPause {
+            pauses += ["Workflow:\(request.workflowID)"] + (pause.reason.isEmpty ? [] : ["Reason:\(pause.reason)"])
         }
+        if !pauses.isEmpty { show("TemporalPauseInfo", pauses) }
         return shown
     }
 }

@@ -13,7 +13,7 @@ extension Execution {
         if state.expiresMilliseconds > 0 { next = state.expiresMilliseconds }
         if let task = state.workflowTask {
             if task.startedIndex > 0 { next = min(next, deadline(of: task)) }
-        } else if state.firstTaskMilliseconds > 0, !waitsForLimit {
+        } else if state.firstTaskMilliseconds > 0, !waitsForLimit, !isPaused {
             next = min(next, state.firstTaskMilliseconds)
         }
         if let first = activities.firstDeadline { next = min(next, first.milliseconds) }

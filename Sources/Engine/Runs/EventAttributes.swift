@@ -25,6 +25,8 @@ extension Temporal.HistoryEvent.Attributes {
         case .markerRecordedEventAttributes: .markerRecorded
         case .workflowExecutionSignaledEventAttributes: .workflowExecutionSignaled
         case .workflowExecutionTerminatedEventAttributes: .workflowExecutionTerminated
+        case .workflowExecutionPausedEventAttributes: .workflowExecutionPaused
+        case .workflowExecutionUnpausedEventAttributes: .workflowExecutionUnpaused
         case .workflowExecutionCancelRequestedEventAttributes: .workflowExecutionCancelRequested
         case .workflowExecutionCanceledEventAttributes: .workflowExecutionCanceled
         case .upsertWorkflowSearchAttributesEventAttributes: .upsertWorkflowSearchAttributes

@@ -193,7 +193,11 @@ public final class Execution {
             eventID: history.nextEventID, eventTime: Temporal.Timestamp(milliseconds: milliseconds),
             eventType: attributes.eventType, userMetadata: userMetadata, links: links, attributes: attributes)
         // SDKs that do not know the event pass over it.
-        if case .workflowExecutionOptionsUpdated = event.eventType { event.workerMayIgnore = true }
+        switch event.eventType {
+        case .workflowExecutionOptionsUpdated, .workflowExecutionPaused, .workflowExecutionUnpaused:
+            event.workerMayIgnore = true
+        default: break
+        }
         event.taskID = Int64(index.rawValue)
         history.append(event)
         if isFunction { follow(event) }
@@ -312,7 +316,7 @@ public final class Execution {
         for place in state.updates.indices { count += 100 + (state.updates[place].request?.input.count ?? 0) }
         // Only entries of level 7 add to these.
         if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
-        count += state.attachedRequests.count * 100 + state.resetPoints.count * 200
+        count += state.attachedRequests.count * 100 + state.resetPoints.count * 200 + state.pauses.count * 300
         if state.trouble != nil { count += 2 * Trouble.messageByteCountMax }
         for activity in state.abandonedActivities { count += activity.byteCount }
         byteCount = count

@@ -19,6 +19,7 @@ extension Execution {
             return
         }
         guard isRunning else { throw .notFound("workflow execution already completed") }
+        if isPaused { throw .precondition("Workflow is paused. Cannot update the workflow.") }
         if isTaskFailing {
             throw .notReady("Unable to perform workflow execution update due to Workflow Task in failed state.")
         }

@@ -7,6 +7,7 @@ package struct Wait: Sendable {
     package enum Kind: Int64, CaseIterable, Sendable {
         case queuedWorkflowTask, queuedActivity, admission, workflowTaskFails, activityFails
         case workflowTask, activity, paused, child, timer, delayedStart, signal
+        case workflowPaused = 95
     }
 
     package static let nonDeterminism = "non-determinism"
@@ -51,6 +52,10 @@ extension Execution {
     package func wait(awaitedMessage: String?) -> Wait? {
         guard isRunning else { return nil }
         let queue = state.request.taskQueue?.name ?? ""
+        if let pause = currentPause {
+            return Wait(
+                kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
+        }
         if let wait = failingCode(in: queue) { return wait }
         if waitsForLimit, let slot = state.slot {
             return Wait(

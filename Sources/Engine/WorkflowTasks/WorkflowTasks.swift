@@ -35,7 +35,7 @@ extension Execution {
     func scheduleWorkflowTask(
         _ change: inout Change, originalMilliseconds: Int64? = nil, isSpeculative: Bool = false
     ) {
-        guard isRunning, state.workflowTask == nil else { return }
+        guard isRunning, state.workflowTask == nil, !isPaused else { return }
         // An update gets a task before the run's time has come. The delay continues if the worker rejects it.
         let isEarly = change.now < state.firstTaskMilliseconds
         if isEarly, !change.rules.discardsTasksSafely || !hasWaitingUpdates { return }
@@ -162,6 +162,7 @@ extension Execution {
             _ = flushBufferedEvents(change)
             scheduleWorkflowTask(&change, originalMilliseconds: task.originalScheduledMilliseconds)
         }
+        if isPaused { withholdWorkflowTask(&change) }
         if state.workflowTask != nil { change.effects.append(.workflowTaskQueued(id.index)) }
         return .done
     }

@@ -98,6 +98,9 @@ struct Explanation {
         case .workflowTask: return isSwift ? "its code" : "its workflow task"
         case .activity: return "activity \(name)"
         case .paused: return "paused activity \(name)"
+        case .workflowPaused:
+            let reason = wait?.message.split(whereSeparator: \.isNewline).first.map { Self.short(String($0)) }
+            return "the end of its pause" + (reason.map { ": \"\($0)\"" } ?? "")
         case .child: return "child \(name)"
         case .timer: return "a timer"
         case .delayedStart: return "its start time"

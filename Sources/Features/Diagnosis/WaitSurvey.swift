@@ -111,7 +111,9 @@ extension WaitGroup {
 
 extension WaitReason {
     static let stuck: [WaitReason] = [.noWorker, .workflowTaskFails, .activityFails, .backlog, .limit]
-    static let all = stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
+    static let all =
+        stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
+        + [.workflowPaused]
 
     /// As long as no queue is judged.
     init(_ kind: Wait.Kind) {
@@ -123,6 +125,7 @@ extension WaitReason {
             case .workflowTask: .workflowTask
             case .activity: .activity
             case .paused: .paused
+            case .workflowPaused: .workflowPaused
             case .child: .child
             case .timer: .timer
             case .delayedStart: .delayedStart

@@ -87,6 +87,7 @@ struct NamespaceCalls {
                 capabilities: .init(
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
                     reportedProblemsSearchAttribute: workflows.engine.rules.level >= Version.rulesLevel,
+                    workflowPause: workflows.engine.rules.level >= Version.rulesLevel,
                     workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),

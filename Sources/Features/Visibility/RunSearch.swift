@@ -46,7 +46,9 @@ struct RunSearch {
         if let pollers = scope.pollers {
             stuck = StuckGroups(try WaitSurvey(of: [scope.namespace], pollers, group: scope.group, database))
         }
-        return Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
+        let result = Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
+        guard case .success(let condition) = result else { return result }
+        return .success(try tellingPauses(in: condition))
     }
 
     // MARK: - Lists

@@ -168,7 +168,7 @@ extension Logic<Term> {
 
 extension Term {
     /// The statuses for which a term about the status holds.
-    fileprivate var statuses: [Int64] {
+    var statuses: [Int64] {
         guard case .column(_, let test) = subject else { return [] }
         return (1...8).filter { test.passes(.integer($0)) != isNegated }
     }

@@ -66,7 +66,7 @@ struct VisibilityCalls {
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest) {
         guard let filter = filter(request.query, call) else { return }
         search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
-            let counts = try search.count(condition)
+            let counts = try filter.isGroupedByStatus ? search.countWithPauses(condition) : search.count(condition)
             var response = Temporal.CountWorkflowExecutionsResponse(count: counts.values.reduce(0, +))
             guard filter.isGroupedByStatus else { return response.encoded() }
             response.groups = counts.ordered { $0.key < $1.key }.map { status, count in

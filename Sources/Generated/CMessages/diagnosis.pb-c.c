@@ -3140,7 +3140,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[14] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[15] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3156,11 +3156,12 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[14]
   { "WAIT_REASON_TIMER", "RAFTORAL__WAIT_REASON__WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_DELAYED_START", "RAFTORAL__WAIT_REASON__WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_SIGNAL", "RAFTORAL__WAIT_REASON__WAIT_REASON_SIGNAL", 13 },
+  { "WAIT_REASON_WORKFLOW_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED", 95 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{0, 14}
+{0, 0},{95, 14},{0, 15}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[14] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[15] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -3174,6 +3175,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_SIGNAL", 13 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
+  { "WAIT_REASON_WORKFLOW_PAUSED", 14 },
   { "WAIT_REASON_WORKFLOW_TASK", 7 },
   { "WAIT_REASON_WORKFLOW_TASK_FAILS", 2 },
 };
@@ -3184,11 +3186,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  14,
+  15,
   raftoral__wait_reason__enum_values_by_number,
-  14,
+  15,
   raftoral__wait_reason__enum_values_by_name,
-  1,
+  2,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

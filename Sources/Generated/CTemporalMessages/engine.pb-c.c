@@ -1780,6 +1780,96 @@ void   raftoral__engine__terminate_execution__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__terminate_execution__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__pause_execution__init
+                     (Raftoral__Engine__PauseExecution         *message)
+{
+  static const Raftoral__Engine__PauseExecution init_value = RAFTORAL__ENGINE__PAUSE_EXECUTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__pause_execution__get_packed_size
+                     (const Raftoral__Engine__PauseExecution *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__pause_execution__pack
+                     (const Raftoral__Engine__PauseExecution *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__pause_execution__pack_to_buffer
+                     (const Raftoral__Engine__PauseExecution *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__PauseExecution *
+       raftoral__engine__pause_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__PauseExecution *)
+     protobuf_c_message_unpack (&raftoral__engine__pause_execution__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__pause_execution__free_unpacked
+                     (Raftoral__Engine__PauseExecution *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__pause_execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__unpause_execution__init
+                     (Raftoral__Engine__UnpauseExecution         *message)
+{
+  static const Raftoral__Engine__UnpauseExecution init_value = RAFTORAL__ENGINE__UNPAUSE_EXECUTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__unpause_execution__get_packed_size
+                     (const Raftoral__Engine__UnpauseExecution *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__unpause_execution__pack
+                     (const Raftoral__Engine__UnpauseExecution *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__unpause_execution__pack_to_buffer
+                     (const Raftoral__Engine__UnpauseExecution *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__UnpauseExecution *
+       raftoral__engine__unpause_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__UnpauseExecution *)
+     protobuf_c_message_unpack (&raftoral__engine__unpause_execution__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__unpause_execution__free_unpacked
+                     (Raftoral__Engine__UnpauseExecution *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__unpause_execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__start_task__init
                      (Raftoral__Engine__StartTask         *message)
 {
@@ -2506,6 +2596,51 @@ void   raftoral__engine__trouble__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__trouble__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__workflow_pause__init
+                     (Raftoral__Engine__WorkflowPause         *message)
+{
+  static const Raftoral__Engine__WorkflowPause init_value = RAFTORAL__ENGINE__WORKFLOW_PAUSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__workflow_pause__get_packed_size
+                     (const Raftoral__Engine__WorkflowPause *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__workflow_pause__pack
+                     (const Raftoral__Engine__WorkflowPause *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__workflow_pause__pack_to_buffer
+                     (const Raftoral__Engine__WorkflowPause *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__WorkflowPause *
+       raftoral__engine__workflow_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__WorkflowPause *)
+     protobuf_c_message_unpack (&raftoral__engine__workflow_pause__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__workflow_pause__free_unpacked
+                     (Raftoral__Engine__WorkflowPause *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__workflow_pause__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__attached_request__init
                      (Raftoral__Engine__AttachedRequest         *message)
 {
@@ -3046,7 +3181,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[44] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[46] =
 {
   {
     "start",
@@ -3576,6 +3711,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pause",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, pause),
+    &raftoral__engine__pause_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unpause",
+    96,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, unpause),
+    &raftoral__engine__unpause_execution__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -3599,6 +3758,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
+  44,   /* field[44] = pause */
   16,   /* field[16] = pause_activity */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
@@ -3618,16 +3778,18 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
   36,   /* field[36] = time_zone */
+  45,   /* field[45] = unpause */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
-  { 0, 44 }
+  { 95, 44 },
+  { 0, 46 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3637,10 +3799,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  44,
+  46,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  2,  raftoral__engine__execution_command__number_ranges,
+  3,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6400,6 +6562,82 @@ const ProtobufCMessageDescriptor raftoral__engine__terminate_execution__descript
   (ProtobufCMessageInit) raftoral__engine__terminate_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__engine__pause_execution__field_descriptors[1] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PauseExecution, request),
+    &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__pause_execution__field_indices_by_name[] = {
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__pause_execution__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__pause_execution__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.PauseExecution",
+  "PauseExecution",
+  "Raftoral__Engine__PauseExecution",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__PauseExecution),
+  1,
+  raftoral__engine__pause_execution__field_descriptors,
+  raftoral__engine__pause_execution__field_indices_by_name,
+  1,  raftoral__engine__pause_execution__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__pause_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__unpause_execution__field_descriptors[1] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UnpauseExecution, request),
+    &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__unpause_execution__field_indices_by_name[] = {
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__unpause_execution__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__unpause_execution__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.UnpauseExecution",
+  "UnpauseExecution",
+  "Raftoral__Engine__UnpauseExecution",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__UnpauseExecution),
+  1,
+  raftoral__engine__unpause_execution__field_descriptors,
+  raftoral__engine__unpause_execution__field_indices_by_name,
+  1,  raftoral__engine__unpause_execution__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__unpause_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descriptors[6] =
 {
   {
@@ -7334,7 +7572,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[48] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[49] =
 {
   {
     "run_id",
@@ -7912,6 +8150,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "pauses",
+    95,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_pauses),
+    offsetof(Raftoral__Engine__ExecutionState, pauses),
+    &raftoral__engine__workflow_pause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -7941,6 +8191,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
+  48,   /* field[48] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
@@ -7963,12 +8214,13 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
   { 53, 46 },
-  { 0, 48 }
+  { 95, 48 },
+  { 0, 49 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -7978,10 +8230,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  48,
+  49,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  3,  raftoral__engine__execution_state__number_ranges,
+  4,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8125,6 +8377,109 @@ const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor =
   raftoral__engine__trouble__field_indices_by_name,
   1,  raftoral__engine__trouble__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__trouble__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_pause__field_descriptors[6] =
+{
+  {
+    "milliseconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_over",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, is_over),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unpause_request_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowPause, unpause_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__workflow_pause__field_indices_by_name[] = {
+  1,   /* field[1] = identity */
+  4,   /* field[4] = is_over */
+  0,   /* field[0] = milliseconds */
+  2,   /* field[2] = reason */
+  3,   /* field[3] = request_id */
+  5,   /* field[5] = unpause_request_id */
+};
+static const ProtobufCIntRange raftoral__engine__workflow_pause__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.WorkflowPause",
+  "WorkflowPause",
+  "Raftoral__Engine__WorkflowPause",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__WorkflowPause),
+  6,
+  raftoral__engine__workflow_pause__field_descriptors,
+  raftoral__engine__workflow_pause__field_indices_by_name,
+  1,  raftoral__engine__workflow_pause__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__workflow_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__attached_request__field_descriptors[2] =
@@ -9055,7 +9410,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[21] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[22] =
 {
   {
     "scheduled_event_id",
@@ -9309,6 +9664,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_held",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, is_held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -9320,6 +9687,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   10,   /* field[10] = heartbeat_details */
   11,   /* field[11] = heartbeat_milliseconds */
   8,   /* field[8] = identity */
+  21,   /* field[21] = is_held */
   12,   /* field[12] = last_failure */
   19,   /* field[19] = option_byte_count */
   15,   /* field[15] = pause */
@@ -9333,10 +9701,11 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   7,   /* field[7] = started_milliseconds */
   18,   /* field[18] = token_check */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 21 }
+  { 95, 21 },
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -9346,10 +9715,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  21,
+  22,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  1,  raftoral__engine__pending_activity__number_ranges,
+  2,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

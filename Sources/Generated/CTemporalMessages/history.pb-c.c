@@ -1048,6 +1048,96 @@ void   temporal__api__history__v1__workflow_execution_signaled_event_attributes_
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__history__v1__workflow_execution_paused_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_PAUSED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *
+       temporal__api__history__v1__workflow_execution_paused_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__workflow_execution_paused_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes         *message)
+{
+  static const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes init_value = TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UNPAUSED_EVENT_ATTRIBUTES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *
+       temporal__api__history__v1__workflow_execution_unpaused_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *)
+     protobuf_c_message_unpack (&temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes         *message)
 {
@@ -2494,7 +2584,7 @@ void   temporal__api__history__v1__workflow_execution_update_completed_event_att
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[61] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[63] =
 {
   {
     "event_id",
@@ -3193,6 +3283,30 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "workflow_execution_paused_event_attributes",
+    63,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, workflow_execution_paused_event_attributes),
+    &temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_execution_unpaused_event_attributes",
+    64,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__History__V1__HistoryEvent, attributes_case),
+    offsetof(Temporal__Api__History__V1__HistoryEvent, workflow_execution_unpaused_event_attributes),
+    &temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_may_ignore",
     300,
     PROTOBUF_C_LABEL_NONE,
@@ -3248,7 +3362,7 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   2,   /* field[2] = event_type */
   30,   /* field[30] = external_workflow_execution_cancel_requested_event_attributes */
   42,   /* field[42] = external_workflow_execution_signaled_event_attributes */
-  60,   /* field[60] = links */
+  62,   /* field[62] = links */
   23,   /* field[23] = marker_recorded_event_attributes */
   56,   /* field[56] = nexus_operation_cancel_request_completed_event_attributes */
   57,   /* field[57] = nexus_operation_cancel_request_failed_event_attributes */
@@ -3270,18 +3384,20 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   19,   /* field[19] = timer_fired_event_attributes */
   18,   /* field[18] = timer_started_event_attributes */
   43,   /* field[43] = upsert_workflow_search_attributes_event_attributes */
-  59,   /* field[59] = user_metadata */
-  58,   /* field[58] = worker_may_ignore */
+  61,   /* field[61] = user_metadata */
+  60,   /* field[60] = worker_may_ignore */
   26,   /* field[26] = workflow_execution_cancel_requested_event_attributes */
   27,   /* field[27] = workflow_execution_canceled_event_attributes */
   5,   /* field[5] = workflow_execution_completed_event_attributes */
   31,   /* field[31] = workflow_execution_continued_as_new_event_attributes */
   6,   /* field[6] = workflow_execution_failed_event_attributes */
   55,   /* field[55] = workflow_execution_options_updated_event_attributes */
+  58,   /* field[58] = workflow_execution_paused_event_attributes */
   24,   /* field[24] = workflow_execution_signaled_event_attributes */
   4,   /* field[4] = workflow_execution_started_event_attributes */
   25,   /* field[25] = workflow_execution_terminated_event_attributes */
   7,   /* field[7] = workflow_execution_timed_out_event_attributes */
+  59,   /* field[59] = workflow_execution_unpaused_event_attributes */
   44,   /* field[44] = workflow_execution_update_accepted_event_attributes */
   47,   /* field[47] = workflow_execution_update_admitted_event_attributes */
   45,   /* field[45] = workflow_execution_update_completed_event_attributes */
@@ -3298,8 +3414,8 @@ static const ProtobufCIntRange temporal__api__history__v1__history_event__number
   { 5, 3 },
   { 48, 45 },
   { 51, 46 },
-  { 300, 58 },
-  { 0, 61 }
+  { 300, 60 },
+  { 0, 63 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__descriptor =
 {
@@ -3309,7 +3425,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__desc
   "Temporal__Api__History__V1__HistoryEvent",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__HistoryEvent),
-  61,
+  63,
   temporal__api__history__v1__history_event__field_descriptors,
   temporal__api__history__v1__history_event__field_indices_by_name,
   5,  temporal__api__history__v1__history_event__number_ranges,
@@ -5693,6 +5809,134 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   temporal__api__history__v1__workflow_execution_signaled_event_attributes__field_indices_by_name,
   2,  temporal__api__history__v1__workflow_execution_signaled_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_signaled_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_paused_event_attributes__field_descriptors[3] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__workflow_execution_paused_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  1,   /* field[1] = reason */
+  2,   /* field[2] = request_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_paused_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes",
+  "WorkflowExecutionPausedEventAttributes",
+  "Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes),
+  3,
+  temporal__api__history__v1__workflow_execution_paused_event_attributes__field_descriptors,
+  temporal__api__history__v1__workflow_execution_paused_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__workflow_execution_paused_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_paused_event_attributes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_unpaused_event_attributes__field_descriptors[3] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__history__v1__workflow_execution_unpaused_event_attributes__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  1,   /* field[1] = reason */
+  2,   /* field[2] = request_id */
+};
+static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_unpaused_event_attributes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes",
+  "WorkflowExecutionUnpausedEventAttributes",
+  "Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes",
+  "temporal.api.history.v1",
+  sizeof(Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes),
+  3,
+  temporal__api__history__v1__workflow_execution_unpaused_event_attributes__field_descriptors,
+  temporal__api__history__v1__workflow_execution_unpaused_event_attributes__field_indices_by_name,
+  1,  temporal__api__history__v1__workflow_execution_unpaused_event_attributes__number_ranges,
+  (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_terminated_event_attributes__field_descriptors[3] =

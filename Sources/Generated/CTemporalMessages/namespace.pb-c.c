@@ -166,7 +166,7 @@ void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[7] =
 {
   {
     "eager_workflow_start",
@@ -229,6 +229,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "workflow_pause",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, workflow_pause),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_poll_complete_on_shutdown",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -247,13 +259,14 @@ static const unsigned temporal__api__namespace__v1__namespace_info__capabilities
   4,   /* field[4] = reported_problems_search_attribute */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
-  5,   /* field[5] = worker_poll_complete_on_shutdown */
+  6,   /* field[6] = worker_poll_complete_on_shutdown */
+  5,   /* field[5] = workflow_pause */
 };
 static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 8, 5 },
-  { 0, 6 }
+  { 8, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -263,7 +276,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  6,
+  7,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   2,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

@@ -179,6 +179,7 @@ static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest
 static const raftoral_message_type workflowservice_PatchScheduleRequest;
 static const raftoral_message_type workflowservice_PauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_PauseActivityRequest;
+static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollWorkflowExecutionUpdateRequest;
 static const raftoral_message_type workflowservice_PollWorkflowTaskQueueRequest;
@@ -216,6 +217,7 @@ static const raftoral_message_type workflowservice_StopBatchOperationRequest;
 static const raftoral_message_type workflowservice_TerminateWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityRequest;
+static const raftoral_message_type workflowservice_UnpauseWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_UpdateActivityExecutionOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateActivityOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateNamespaceRequest;
@@ -1575,6 +1577,16 @@ static const raftoral_field_rule workflowservice_PauseActivityRequest_fields[8] 
 };
 static const raftoral_message_type workflowservice_PauseActivityRequest = {"temporal.api.workflowservice.v1.PauseActivityRequest", workflowservice_PauseActivityRequest_fields, 8};
 
+static const raftoral_field_rule workflowservice_PauseWorkflowExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest", workflowservice_PauseWorkflowExecutionRequest_fields, 7};
+
 static const raftoral_field_rule workflowservice_PollActivityTaskQueueRequest_fields[14] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
@@ -2052,6 +2064,16 @@ static const raftoral_field_rule workflowservice_UnpauseActivityRequest_fields[1
 };
 static const raftoral_message_type workflowservice_UnpauseActivityRequest = {"temporal.api.workflowservice.v1.UnpauseActivityRequest", workflowservice_UnpauseActivityRequest_fields, 10};
 
+static const raftoral_field_rule workflowservice_UnpauseWorkflowExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_UnpauseWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest", workflowservice_UnpauseWorkflowExecutionRequest_fields, 7};
+
 static const raftoral_field_rule workflowservice_UpdateActivityExecutionOptionsRequest_fields[11] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "workflow_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2225,7 +2247,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/PatchSchedule", &workflowservice_PatchScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivity", &workflowservice_PauseActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivityExecution", &workflowservice_PauseActivityExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", NULL, "pausing of workflows"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", &workflowservice_PauseWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityTaskQueue", &workflowservice_PollActivityTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", NULL, "Nexus"},
@@ -2275,7 +2297,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/TriggerWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity", &workflowservice_UnpauseActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivityExecution", &workflowservice_UnpauseActivityExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseWorkflowExecution", NULL, "pausing of workflows"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseWorkflowExecution", &workflowservice_UnpauseWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityExecutionOptions", &workflowservice_UpdateActivityExecutionOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions", &workflowservice_UpdateActivityOptionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", &workflowservice_UpdateNamespaceRequest, NULL},

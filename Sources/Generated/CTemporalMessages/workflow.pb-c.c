@@ -103,6 +103,51 @@ void   temporal__api__workflow__v1__workflow_execution_extended_info__free_unpac
   assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_extended_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflow__v1__workflow_execution_pause_info__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_PAUSE_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
+       temporal__api__workflow__v1__workflow_execution_pause_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_pause_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflow__v1__workflow_execution_config__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionConfig         *message)
 {
@@ -1011,7 +1056,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[7] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors[8] =
 {
   {
     "execution_expiration_time",
@@ -1086,6 +1131,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "pause_info",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo, pause_info),
+    &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "propagated_nexus_serialization_context",
     10,
     PROTOBUF_C_LABEL_NONE,
@@ -1102,7 +1159,8 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_extended_i
   2,   /* field[2] = cancel_requested */
   0,   /* field[0] = execution_expiration_time */
   3,   /* field[3] = original_start_time */
-  6,   /* field[6] = propagated_nexus_serialization_context */
+  6,   /* field[6] = pause_info */
+  7,   /* field[7] = propagated_nexus_serialization_context */
   5,   /* field[5] = request_id_infos */
   4,   /* field[4] = reset_run_id */
   1,   /* field[1] = run_expiration_time */
@@ -1111,8 +1169,8 @@ static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_e
 {
   { 1, 0 },
   { 5, 3 },
-  { 10, 6 },
-  { 0, 7 }
+  { 10, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor =
 {
@@ -1122,11 +1180,75 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo),
-  7,
+  8,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_extended_info__field_indices_by_name,
   3,  temporal__api__workflow__v1__workflow_execution_extended_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_extended_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_pause_info__field_descriptors[3] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "paused_time",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo, paused_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__workflow_execution_pause_info__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  1,   /* field[1] = paused_time */
+  2,   /* field[2] = reason */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_pause_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_pause_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.WorkflowExecutionPauseInfo",
+  "WorkflowExecutionPauseInfo",
+  "Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo),
+  3,
+  temporal__api__workflow__v1__workflow_execution_pause_info__field_descriptors,
+  temporal__api__workflow__v1__workflow_execution_pause_info__field_indices_by_name,
+  1,  temporal__api__workflow__v1__workflow_execution_pause_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_pause_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_config__field_descriptors[5] =

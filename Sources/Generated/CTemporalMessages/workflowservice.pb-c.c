@@ -2473,6 +2473,186 @@ void   temporal__api__workflowservice__v1__terminate_workflow_execution_response
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflowservice__v1__pause_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__pause_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__pause_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__pause_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__pause_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__pause_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__unpause_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse         *message)
+{
+  static const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse init_value = TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__unpause_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *)
+     protobuf_c_message_unpack (&temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflowservice__v1__list_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest         *message)
 {
@@ -10808,6 +10988,248 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_w
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__terminate_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__pause_workflow_execution_request__field_descriptors[6] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__pause_workflow_execution_request__field_indices_by_name[] = {
+  3,   /* field[3] = identity */
+  0,   /* field[0] = namespace */
+  4,   /* field[4] = reason */
+  5,   /* field[5] = request_id */
+  2,   /* field[2] = run_id */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__pause_workflow_execution_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest",
+  "PauseWorkflowExecutionRequest",
+  "Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest),
+  6,
+  temporal__api__workflowservice__v1__pause_workflow_execution_request__field_descriptors,
+  temporal__api__workflowservice__v1__pause_workflow_execution_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__pause_workflow_execution_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__pause_workflow_execution_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__pause_workflow_execution_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__pause_workflow_execution_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__pause_workflow_execution_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.PauseWorkflowExecutionResponse",
+  "PauseWorkflowExecutionResponse",
+  "Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse),
+  0,
+  temporal__api__workflowservice__v1__pause_workflow_execution_response__field_descriptors,
+  temporal__api__workflowservice__v1__pause_workflow_execution_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__pause_workflow_execution_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__pause_workflow_execution_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__unpause_workflow_execution_request__field_descriptors[6] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflowservice__v1__unpause_workflow_execution_request__field_indices_by_name[] = {
+  3,   /* field[3] = identity */
+  0,   /* field[0] = namespace */
+  4,   /* field[4] = reason */
+  5,   /* field[5] = request_id */
+  2,   /* field[2] = run_id */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange temporal__api__workflowservice__v1__unpause_workflow_execution_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest",
+  "UnpauseWorkflowExecutionRequest",
+  "Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest),
+  6,
+  temporal__api__workflowservice__v1__unpause_workflow_execution_request__field_descriptors,
+  temporal__api__workflowservice__v1__unpause_workflow_execution_request__field_indices_by_name,
+  1,  temporal__api__workflowservice__v1__unpause_workflow_execution_request__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__unpause_workflow_execution_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__workflowservice__v1__unpause_workflow_execution_response__field_descriptors NULL
+#define temporal__api__workflowservice__v1__unpause_workflow_execution_response__field_indices_by_name NULL
+#define temporal__api__workflowservice__v1__unpause_workflow_execution_response__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionResponse",
+  "UnpauseWorkflowExecutionResponse",
+  "Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse",
+  "temporal.api.workflowservice.v1",
+  sizeof(Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse),
+  0,
+  temporal__api__workflowservice__v1__unpause_workflow_execution_response__field_descriptors,
+  temporal__api__workflowservice__v1__unpause_workflow_execution_response__field_indices_by_name,
+  0,  temporal__api__workflowservice__v1__unpause_workflow_execution_response__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflowservice__v1__unpause_workflow_execution_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__list_workflow_executions_request__field_descriptors[4] =
 {
   {
@@ -16546,7 +16968,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[69] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[71] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -16571,6 +16993,8 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "RequestCancelWorkflowExecution", &temporal__api__workflowservice__v1__request_cancel_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__request_cancel_workflow_execution_response__descriptor },
   { "SignalWorkflowExecution", &temporal__api__workflowservice__v1__signal_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor },
   { "TerminateWorkflowExecution", &temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor },
+  { "PauseWorkflowExecution", &temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor },
+  { "UnpauseWorkflowExecution", &temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor },
   { "ListWorkflowExecutions", &temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor },
   { "ListOpenWorkflowExecutions", &temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_open_workflow_executions_response__descriptor },
   { "ListClosedWorkflowExecutions", &temporal__api__workflowservice__v1__list_closed_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__list_closed_workflow_executions_response__descriptor },
@@ -16619,75 +17043,77 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  64,        /* CountSchedules */
-  52,        /* CountWorkers */
-  28,        /* CountWorkflowExecutions */
-  57,        /* CreateSchedule */
-  62,        /* DeleteSchedule */
-  68,        /* DeleteWorkflowExecution */
-  67,        /* DeprecateNamespace */
-  45,        /* DescribeBatchOperation */
+  66,        /* CountSchedules */
+  54,        /* CountWorkers */
+  30,        /* CountWorkflowExecutions */
+  59,        /* CreateSchedule */
+  64,        /* DeleteSchedule */
+  70,        /* DeleteWorkflowExecution */
+  69,        /* DeprecateNamespace */
+  47,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
-  58,        /* DescribeSchedule */
-  37,        /* DescribeTaskQueue */
-  34,        /* DescribeWorker */
-  36,        /* DescribeWorkflowExecution */
-  40,        /* ExecuteMultiOperation */
+  60,        /* DescribeSchedule */
+  39,        /* DescribeTaskQueue */
+  36,        /* DescribeWorker */
+  38,        /* DescribeWorkflowExecution */
+  42,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
-  27,        /* GetSearchAttributes */
+  29,        /* GetSearchAttributes */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
-  46,        /* ListBatchOperations */
-  25,        /* ListClosedWorkflowExecutions */
+  48,        /* ListBatchOperations */
+  27,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
-  24,        /* ListOpenWorkflowExecutions */
-  61,        /* ListScheduleMatchingTimes */
-  63,        /* ListSchedules */
-  42,        /* ListTaskQueuePartitions */
-  33,        /* ListWorkers */
-  23,        /* ListWorkflowExecutions */
-  60,        /* PatchSchedule */
-  53,        /* PauseActivity */
-  48,        /* PauseActivityExecution */
+  26,        /* ListOpenWorkflowExecutions */
+  63,        /* ListScheduleMatchingTimes */
+  65,        /* ListSchedules */
+  44,        /* ListTaskQueuePartitions */
+  35,        /* ListWorkers */
+  25,        /* ListWorkflowExecutions */
+  62,        /* PatchSchedule */
+  55,        /* PauseActivity */
+  50,        /* PauseActivityExecution */
+  23,        /* PauseWorkflowExecution */
   11,        /* PollActivityTaskQueue */
-  39,        /* PollWorkflowExecutionUpdate */
+  41,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  35,        /* QueryWorkflow */
+  37,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
-  32,        /* RecordWorkerHeartbeat */
-  65,        /* RegisterNamespace */
+  34,        /* RecordWorkerHeartbeat */
+  67,        /* RegisterNamespace */
   20,        /* RequestCancelWorkflowExecution */
-  55,        /* ResetActivity */
-  50,        /* ResetActivityExecution */
-  30,        /* ResetStickyTaskQueue */
-  47,        /* ResetWorkflowExecution */
+  57,        /* ResetActivity */
+  52,        /* ResetActivityExecution */
+  32,        /* ResetStickyTaskQueue */
+  49,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
   15,        /* RespondActivityTaskCompletedById */
   16,        /* RespondActivityTaskFailed */
   17,        /* RespondActivityTaskFailedById */
-  29,        /* RespondQueryTaskCompleted */
+  31,        /* RespondQueryTaskCompleted */
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
-  26,        /* ScanWorkflowExecutions */
-  31,        /* ShutdownWorker */
+  28,        /* ScanWorkflowExecutions */
+  33,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
-  43,        /* StartBatchOperation */
+  45,        /* StartBatchOperation */
   4,        /* StartWorkflowExecution */
-  44,        /* StopBatchOperation */
+  46,        /* StopBatchOperation */
   22,        /* TerminateWorkflowExecution */
-  54,        /* UnpauseActivity */
-  49,        /* UnpauseActivityExecution */
-  51,        /* UpdateActivityExecutionOptions */
-  56,        /* UpdateActivityOptions */
-  66,        /* UpdateNamespace */
-  59,        /* UpdateSchedule */
-  41,        /* UpdateTaskQueueConfig */
-  38         /* UpdateWorkflowExecution */
+  56,        /* UnpauseActivity */
+  51,        /* UnpauseActivityExecution */
+  24,        /* UnpauseWorkflowExecution */
+  53,        /* UpdateActivityExecutionOptions */
+  58,        /* UpdateActivityOptions */
+  68,        /* UpdateNamespace */
+  61,        /* UpdateSchedule */
+  43,        /* UpdateTaskQueueConfig */
+  40         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -16696,7 +17122,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  69,
+  71,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -16884,13 +17310,29 @@ void temporal__api__workflowservice__v1__workflow_service__terminate_workflow_ex
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 22, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__pause_workflow_execution(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 23, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__unpause_workflow_execution(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse_Closure closure,
+                                                                                      void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 24, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__list_workflow_executions(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *input,
                                                                                     Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure closure,
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 23, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 25, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_open_workflow_executions(ProtobufCService *service,
                                                                                          const Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest *input,
@@ -16898,7 +17340,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_open_workflow_ex
                                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 24, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_closed_workflow_executions(ProtobufCService *service,
                                                                                            const Temporal__Api__Workflowservice__V1__ListClosedWorkflowExecutionsRequest *input,
@@ -16906,7 +17348,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_closed_workflow_
                                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 25, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__scan_workflow_executions(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ScanWorkflowExecutionsRequest *input,
@@ -16914,7 +17356,7 @@ void temporal__api__workflowservice__v1__workflow_service__scan_workflow_executi
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 26, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__get_search_attributes(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__GetSearchAttributesRequest *input,
@@ -16922,7 +17364,7 @@ void temporal__api__workflowservice__v1__workflow_service__get_search_attributes
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 27, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workflow_executions(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
@@ -16930,7 +17372,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workflow_execut
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 28, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__respond_query_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
@@ -16938,7 +17380,7 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 29, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
@@ -16946,7 +17388,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_que
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
@@ -16954,7 +17396,7 @@ void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
@@ -16962,7 +17404,7 @@ void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbe
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
                                                                         const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
@@ -16970,7 +17412,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_workers(Protobuf
                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
@@ -16978,7 +17420,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -16986,7 +17428,7 @@ void temporal__api__workflowservice__v1__workflow_service__query_workflow(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -16994,7 +17436,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -17002,7 +17444,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -17010,7 +17452,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -17018,7 +17460,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -17026,7 +17468,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_task_queue_config(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
@@ -17034,7 +17476,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_task_queue_con
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_task_queue_partitions(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
@@ -17042,7 +17484,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_task_queue_parti
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__start_batch_operation(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
@@ -17050,7 +17492,7 @@ void temporal__api__workflowservice__v1__workflow_service__start_batch_operation
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(ProtobufCService *service,
                                                                                 const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
@@ -17058,7 +17500,7 @@ void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(
                                                                                 void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_batch_operation(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
@@ -17066,7 +17508,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_batch_operat
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_batch_operations(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
@@ -17074,7 +17516,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_batch_operations
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -17082,7 +17524,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -17090,7 +17532,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -17098,7 +17540,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -17106,7 +17548,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -17114,7 +17556,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -17122,7 +17564,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -17130,7 +17572,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -17138,7 +17580,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -17146,7 +17588,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -17154,7 +17596,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
@@ -17162,7 +17604,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
                                                                              const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
@@ -17170,7 +17612,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_schedule(Pro
                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
@@ -17178,7 +17620,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
@@ -17186,7 +17628,7 @@ void temporal__api__workflowservice__v1__workflow_service__patch_schedule(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
@@ -17194,7 +17636,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedule_matchin
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
@@ -17202,7 +17644,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
@@ -17210,7 +17652,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedules(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
@@ -17218,7 +17660,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_schedules(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -17226,7 +17668,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -17234,7 +17676,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -17242,7 +17684,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -17250,7 +17692,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -66,6 +66,8 @@ extension Method {
         Method("/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution", role: .operator_, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", role: .operator_, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution", role: .operator_, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
+        Method("/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", role: .operator_, namespace: .existing, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
+        Method("/temporal.api.workflowservice.v1.WorkflowService/UnpauseWorkflowExecution", role: .operator_, namespace: .existing, level: 7, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions", role: .readerOrWorker, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", role: .readerOrWorker, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", role: .readerOrWorker, namespace: .existing, level: 6, needsRuns: true, whenUnready: .fails, size: .largeAnswer),

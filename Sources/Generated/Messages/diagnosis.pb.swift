@@ -25,6 +25,7 @@ public enum WaitReason: ProtobufEnum {
     /// Running, or before its second attempt.
     case activity
     case paused
+    case workflowPaused
     case child
     case timer
     case delayedStart
@@ -49,6 +50,7 @@ public enum WaitReason: ProtobufEnum {
         case 11: self = .timer
         case 12: self = .delayedStart
         case 13: self = .signal
+        case 95: self = .workflowPaused
         default: self = .unrecognized(rawValue)
         }
     }
@@ -69,6 +71,7 @@ public enum WaitReason: ProtobufEnum {
         case .timer: 11
         case .delayedStart: 12
         case .signal: 13
+        case .workflowPaused: 95
         case .unrecognized(let number): number
         }
     }

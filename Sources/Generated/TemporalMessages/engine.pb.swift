@@ -118,6 +118,10 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case timeZone(ExecutionCommand.TimeZone)
     /// Likewise.
+    case pause(ExecutionCommand.Pause)
+    /// Likewise.
+    case unpause(ExecutionCommand.Unpause)
+    /// Likewise.
     case configureQueue(ExecutionCommand.ConfigureQueue)
     /// Likewise.
     case admit(ExecutionCommand.Admit)
@@ -185,6 +189,8 @@ extension ExecutionCommand: ProtobufMessage {
         case 35: self = .deleteSchedule(try FieldReader.present(raw.pointee.delete_schedule, "raftoral.engine.ExecutionCommand.delete_schedule"))
         case 36: self = .advanceSchedule(try FieldReader.present(raw.pointee.advance_schedule, "raftoral.engine.ExecutionCommand.advance_schedule"))
         case 37: self = .timeZone(try FieldReader.present(raw.pointee.time_zone, "raftoral.engine.ExecutionCommand.time_zone"))
+        case 95: self = .pause(try FieldReader.present(raw.pointee.pause, "raftoral.engine.ExecutionCommand.pause"))
+        case 96: self = .unpause(try FieldReader.present(raw.pointee.unpause, "raftoral.engine.ExecutionCommand.unpause"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
         case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
@@ -309,6 +315,12 @@ extension ExecutionCommand: ProtobufMessage {
         case .timeZone(let value):
             raw.pointee.command_case.rawValue = 37
             raw.pointee.time_zone = writer.present(value)
+        case .pause(let value):
+            raw.pointee.command_case.rawValue = 95
+            raw.pointee.pause = writer.present(value)
+        case .unpause(let value):
+            raw.pointee.command_case.rawValue = 96
+            raw.pointee.unpause = writer.present(value)
         case .configureQueue(let value):
             raw.pointee.command_case.rawValue = 40
             raw.pointee.configure_queue = writer.present(value)
@@ -1769,6 +1781,54 @@ extension ExecutionCommand.Terminate: ProtobufMapped {
 }
 
 extension ExecutionCommand {
+    public struct Pause: Equatable, Sendable {
+        public var request: Temporal.PauseWorkflowExecutionRequest
+
+        public init(request: Temporal.PauseWorkflowExecutionRequest) {
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.Pause: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__PauseExecution
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__pause_execution__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+extension ExecutionCommand {
+    public struct Unpause: Equatable, Sendable {
+        public var request: Temporal.UnpauseWorkflowExecutionRequest
+
+        public init(request: Temporal.UnpauseWorkflowExecutionRequest) {
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.Unpause: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__UnpauseExecution
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__unpause_execution__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+extension ExecutionCommand {
     public struct StartWorkflowTask: Equatable, Sendable {
         public var run: LogIndex
         public var scheduledEventID: Int64
@@ -2328,12 +2388,14 @@ public struct ExecutionState: ComparedByEncoding {
     public var slot: Slot?
     /// None: its code has run without a failure the last time.
     public var trouble: Trouble?
+    /// The last ones; the run is paused unless the very last is over.
+    public var pauses: [WorkflowPause]
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2380,6 +2442,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.isDeleted = isDeleted
         self.slot = slot
         self.trouble = trouble
+        self.pauses = pauses
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -2446,6 +2509,7 @@ extension ExecutionState: ProtobufMessage {
             isDeleted: raw.pointee.deleted != 0,
             slot: try FieldReader.message(raw.pointee.slot),
             trouble: try FieldReader.message(raw.pointee.trouble),
+            pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
@@ -2508,6 +2572,8 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.deleted = self.isDeleted ? 1 : 0
         raw.pointee.slot = writer.message(self.slot)
         raw.pointee.trouble = writer.message(self.trouble)
+        raw.pointee.n_pauses = self.pauses.count
+        raw.pointee.pauses = writer.list(self.pauses) { element in writer.present(element) }
         raw.pointee.transition_count = self.transitionCount
         raw.pointee.build_place = self.buildPlace
     }
@@ -2578,6 +2644,57 @@ extension Trouble: ProtobufMessage {
         raw.pointee.build_id = writer.text(self.buildID)
         raw.pointee.step = writer.text(self.step)
         raw.pointee.position = self.position
+    }
+}
+
+public struct WorkflowPause: ComparedByEncoding {
+    public var milliseconds: Int64
+    public var identity: String
+    public var reason: String
+    public var requestID: String
+    public var isOver: Bool
+    public var unpauseRequestID: String
+
+    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", requestID: String = "", isOver: Bool = false, unpauseRequestID: String = "") {
+        self.milliseconds = milliseconds
+        self.identity = identity
+        self.reason = reason
+        self.requestID = requestID
+        self.isOver = isOver
+        self.unpauseRequestID = unpauseRequestID
+    }
+}
+
+extension WorkflowPause: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__WorkflowPause
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__workflow_pause__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.WorkflowPause" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__workflow_pause__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            milliseconds: raw.pointee.milliseconds,
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.WorkflowPause.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.WorkflowPause.reason"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.WorkflowPause.request_id"),
+            isOver: raw.pointee.is_over != 0,
+            unpauseRequestID: try FieldReader.text(raw.pointee.unpause_request_id, "raftoral.engine.WorkflowPause.unpause_request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.milliseconds = self.milliseconds
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.is_over = self.isOver ? 1 : 0
+        raw.pointee.unpause_request_id = writer.text(self.unpauseRequestID)
     }
 }
 
@@ -3126,8 +3243,10 @@ public struct PendingActivity: ComparedByEncoding {
     public var optionByteCount: Int64
     /// Of the attempt that is under way.
     public var slot: Slot?
+    /// Its run is paused.
+    public var isHeld: Bool
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil) {
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false) {
         self.scheduledEventID = scheduledEventID
         self.attributes = attributes
         self.attempt = attempt
@@ -3149,6 +3268,7 @@ public struct PendingActivity: ComparedByEncoding {
         self.tokenCheck = tokenCheck
         self.optionByteCount = optionByteCount
         self.slot = slot
+        self.isHeld = isHeld
     }
 }
 
@@ -3187,7 +3307,8 @@ extension PendingActivity: ProtobufMessage {
             clearsHeartbeat: raw.pointee.clears_heartbeat != 0,
             tokenCheck: raw.pointee.token_check,
             optionByteCount: raw.pointee.option_byte_count,
-            slot: try FieldReader.message(raw.pointee.slot))
+            slot: try FieldReader.message(raw.pointee.slot),
+            isHeld: raw.pointee.is_held != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -3212,6 +3333,7 @@ extension PendingActivity: ProtobufMessage {
         raw.pointee.token_check = self.tokenCheck
         raw.pointee.option_byte_count = self.optionByteCount
         raw.pointee.slot = writer.message(self.slot)
+        raw.pointee.is_held = self.isHeld ? 1 : 0
     }
 }
 

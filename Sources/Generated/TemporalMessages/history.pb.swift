@@ -86,6 +86,8 @@ extension Temporal.HistoryEvent {
         case workflowExecutionUpdateCompletedEventAttributes(Temporal.WorkflowExecutionUpdateCompletedEventAttributes)
         case workflowExecutionUpdateAdmittedEventAttributes(Temporal.WorkflowExecutionUpdateAdmittedEventAttributes)
         case workflowExecutionOptionsUpdatedEventAttributes(Temporal.WorkflowExecutionOptionsUpdatedEventAttributes)
+        case workflowExecutionPausedEventAttributes(Temporal.WorkflowExecutionPausedEventAttributes)
+        case workflowExecutionUnpausedEventAttributes(Temporal.WorkflowExecutionUnpausedEventAttributes)
     }
 }
 
@@ -184,6 +186,8 @@ extension Temporal.HistoryEvent.Attributes {
         case 48: .workflowExecutionUpdateCompletedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_completed_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_completed_event_attributes"))
         case 52: .workflowExecutionUpdateAdmittedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_update_admitted_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_update_admitted_event_attributes"))
         case 60: .workflowExecutionOptionsUpdatedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_options_updated_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_options_updated_event_attributes"))
+        case 63: .workflowExecutionPausedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_paused_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_paused_event_attributes"))
+        case 64: .workflowExecutionUnpausedEventAttributes(try FieldReader.present(raw.pointee.workflow_execution_unpaused_event_attributes, "temporal.api.history.v1.HistoryEvent.workflow_execution_unpaused_event_attributes"))
         default: nil
         }
     }
@@ -352,6 +356,12 @@ extension Temporal.HistoryEvent.Attributes {
         case .workflowExecutionOptionsUpdatedEventAttributes(let value):
             raw.pointee.attributes_case.rawValue = 60
             raw.pointee.workflow_execution_options_updated_event_attributes = writer.present(value)
+        case .workflowExecutionPausedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 63
+            raw.pointee.workflow_execution_paused_event_attributes = writer.present(value)
+        case .workflowExecutionUnpausedEventAttributes(let value):
+            raw.pointee.attributes_case.rawValue = 64
+            raw.pointee.workflow_execution_unpaused_event_attributes = writer.present(value)
         }
     }
 }
@@ -1536,6 +1546,88 @@ extension Temporal.WorkflowExecutionSignaledEventAttributes: ProtobufMessage {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.header = writer.bytes(self.header)
         raw.pointee.external_workflow_execution = writer.message(self.externalWorkflowExecution)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionPausedEventAttributes: ComparedByEncoding {
+        public var identity: String
+        public var reason: String
+        public var requestID: String
+
+        public init(identity: String = "", reason: String = "", requestID: String = "") {
+            self.identity = identity
+            self.reason = reason
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionPausedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__workflow_execution_paused_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__workflow_execution_paused_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes.reason"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionUnpausedEventAttributes: ComparedByEncoding {
+        public var identity: String
+        public var reason: String
+        public var requestID: String
+
+        public init(identity: String = "", reason: String = "", requestID: String = "") {
+            self.identity = identity
+            self.reason = reason
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionUnpausedEventAttributes: ProtobufMessage {
+    public typealias Raw = Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__history__v1__workflow_execution_unpaused_event_attributes__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes.reason"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
         raw.pointee.request_id = writer.text(self.requestID)
     }
 }

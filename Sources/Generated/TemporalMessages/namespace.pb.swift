@@ -79,14 +79,16 @@ extension Temporal.NamespaceInfo {
         public var asyncUpdate: Bool
         public var workerHeartbeats: Bool
         public var reportedProblemsSearchAttribute: Bool
+        public var workflowPause: Bool
         public var workerPollCompleteOnShutdown: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
             self.workerHeartbeats = workerHeartbeats
             self.reportedProblemsSearchAttribute = reportedProblemsSearchAttribute
+            self.workflowPause = workflowPause
             self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
         }
     }
@@ -103,6 +105,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             asyncUpdate: raw.pointee.async_update != 0,
             workerHeartbeats: raw.pointee.worker_heartbeats != 0,
             reportedProblemsSearchAttribute: raw.pointee.reported_problems_search_attribute != 0,
+            workflowPause: raw.pointee.workflow_pause != 0,
             workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0)
     }
 
@@ -112,6 +115,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.async_update = self.asyncUpdate ? 1 : 0
         raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
         raw.pointee.reported_problems_search_attribute = self.reportedProblemsSearchAttribute ? 1 : 0
+        raw.pointee.workflow_pause = self.workflowPause ? 1 : 0
         raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
     }
 }

@@ -125,15 +125,17 @@ extension Temporal {
         public var originalStartTime: Temporal.Timestamp?
         public var resetRunID: String
         public var requestIDInfos: [String: Temporal.RequestIdInfo]
+        public var pauseInfo: Temporal.WorkflowExecutionPauseInfo?
         public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:], propagatedNexusSerializationContext: [UInt8] = []) {
+        public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:], pauseInfo: Temporal.WorkflowExecutionPauseInfo? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.executionExpirationTime = executionExpirationTime
             self.runExpirationTime = runExpirationTime
             self.cancelRequested = cancelRequested
             self.originalStartTime = originalStartTime
             self.resetRunID = resetRunID
             self.requestIDInfos = requestIDInfos
+            self.pauseInfo = pauseInfo
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
@@ -160,6 +162,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
             originalStartTime: try FieldReader.message(raw.pointee.original_start_time),
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.reset_run_id"),
             requestIDInfos: try FieldReader.map(raw.pointee.n_request_id_infos, raw.pointee.request_id_infos) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflow.v1.WorkflowExecutionExtendedInfo.request_id_infos"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            pauseInfo: try FieldReader.message(raw.pointee.pause_info),
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
@@ -171,7 +174,49 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
         raw.pointee.reset_run_id = writer.text(self.resetRunID)
         raw.pointee.n_request_id_infos = self.requestIDInfos.count
         raw.pointee.request_id_infos = writer.map(self.requestIDInfos, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+        raw.pointee.pause_info = writer.message(self.pauseInfo)
         raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionPauseInfo: ComparedByEncoding {
+        public var identity: String
+        public var pausedTime: Temporal.Timestamp?
+        public var reason: String
+
+        public init(identity: String = "", pausedTime: Temporal.Timestamp? = nil, reason: String = "") {
+            self.identity = identity
+            self.pausedTime = pausedTime
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__workflow_execution_pause_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.WorkflowExecutionPauseInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__workflow_execution_pause_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflow.v1.WorkflowExecutionPauseInfo.identity"),
+            pausedTime: try FieldReader.message(raw.pointee.paused_time),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflow.v1.WorkflowExecutionPauseInfo.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.paused_time = writer.message(self.pausedTime)
+        raw.pointee.reason = writer.text(self.reason)
     }
 }
 

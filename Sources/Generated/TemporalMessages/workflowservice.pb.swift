@@ -2673,6 +2673,168 @@ extension Temporal.TerminateWorkflowExecutionResponse: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct PauseWorkflowExecutionRequest: ComparedByEncoding {
+        public var namespace: String
+        public var workflowID: String
+        public var runID: String
+        public var identity: String
+        public var reason: String
+        public var requestID: String
+
+        public init(namespace: String = "", workflowID: String = "", runID: String = "", identity: String = "", reason: String = "", requestID: String = "") {
+            self.namespace = namespace
+            self.workflowID = workflowID
+            self.runID = runID
+            self.identity = identity
+            self.reason = reason
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.PauseWorkflowExecutionRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__pause_workflow_execution_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__pause_workflow_execution_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.workflow_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.run_id"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.reason"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct PauseWorkflowExecutionResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.PauseWorkflowExecutionResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__pause_workflow_execution_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.PauseWorkflowExecutionResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__pause_workflow_execution_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
+    public struct UnpauseWorkflowExecutionRequest: ComparedByEncoding {
+        public var namespace: String
+        public var workflowID: String
+        public var runID: String
+        public var identity: String
+        public var reason: String
+        public var requestID: String
+
+        public init(namespace: String = "", workflowID: String = "", runID: String = "", identity: String = "", reason: String = "", requestID: String = "") {
+            self.namespace = namespace
+            self.workflowID = workflowID
+            self.runID = runID
+            self.identity = identity
+            self.reason = reason
+            self.requestID = requestID
+        }
+    }
+}
+
+extension Temporal.UnpauseWorkflowExecutionRequest: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__unpause_workflow_execution_request__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__unpause_workflow_execution_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.workflow_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.run_id"),
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.reason"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.request_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.workflow_id = writer.text(self.workflowID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.request_id = writer.text(self.requestID)
+    }
+}
+
+extension Temporal {
+    public struct UnpauseWorkflowExecutionResponse: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.UnpauseWorkflowExecutionResponse: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflowservice__v1__unpause_workflow_execution_response__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflowservice__v1__unpause_workflow_execution_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
     public struct ListWorkflowExecutionsRequest: ComparedByEncoding {
         public var namespace: String
         public var pageSize: Int32
@@ -6321,6 +6483,8 @@ public enum TemporalWorkflowServicePath {
     public static let requestCancelWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution"
     public static let signalWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution"
     public static let terminateWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution"
+    public static let pauseWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution"
+    public static let unpauseWorkflowExecution = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseWorkflowExecution"
     public static let listWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions"
     public static let listOpenWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions"
     public static let listClosedWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions"
@@ -6501,6 +6665,18 @@ extension Temporal.SignalWorkflowExecutionRequest: MethodRequest {
 extension Temporal.TerminateWorkflowExecutionRequest: MethodRequest {
     package typealias Answer = Temporal.TerminateWorkflowExecutionResponse
     package static var methodPath: String { TemporalWorkflowServicePath.terminateWorkflowExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.PauseWorkflowExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.PauseWorkflowExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.pauseWorkflowExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UnpauseWorkflowExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.UnpauseWorkflowExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.unpauseWorkflowExecution }
     package var requestedNamespace: String { namespace }
 }
 

@@ -96,6 +96,7 @@ export const query = (subject) => openAction({
   command: messageCommand("query", subject.run),
   async perform({ name, input }) {
     const answer = await send("QueryWorkflow", { execution: subject.run, query: { queryType: name, queryArgs: toPayloads(input) } });
+    if (answer.queryRejected) throw new Error("A paused workflow answers no query.");
     return facts({ Result: payloads(answer.queryResult) || "none" });
   },
 });
@@ -139,6 +140,19 @@ export const cancel = ({ run }) => openAction({
   async perform(_, requestId) {
     await send("RequestCancelWorkflowExecution", { workflowExecution: run, identity, requestId });
     return "The workflow is asked to end.";
+  },
+});
+
+/** @param {Subject} subject @param {boolean} isPaused */
+export const togglePause = ({ run }, isPaused) => openAction({
+  title: `${isPaused ? "Unpause" : "Pause"} ${shortId(run)}`,
+  text: isPaused ? "Workers get its tasks again." : "Workers get no new task of it. Signals and timers are recorded for later.",
+  verb: isPaused ? "Unpause" : "Pause",
+  fields: [REASON],
+  command: ({ reason }) => command(`temporal workflow ${isPaused ? "unpause" : "pause"}`, { ...flagsOf(run), reason }),
+  async perform({ reason }, requestId) {
+    await send(isPaused ? "UnpauseWorkflowExecution" : "PauseWorkflowExecution", { ...run, reason, identity, requestId });
+    return isPaused ? "The workflow continues." : "The workflow is paused.";
   },
 });
 

@@ -7,7 +7,7 @@ import { and, int, plural } from "./format.js";
 import { splitArguments, toPayloads } from "./payloads.js";
 import { href, route } from "./visit.js";
 
-export const RUNNING = "ExecutionStatus = 'Running'";
+export const RUNNING = "ExecutionStatus IN ('Running', 'Paused')";
 
 /** @type {Record<string, BulkKind>} */
 const KINDS = {

@@ -10,8 +10,8 @@ import { href, isDown, runHref, shared } from "./visit.js";
 
 /** @type {Record<string, string>} */
 const WAITS = {
-  queued: "in a queue", "workflow task": "in their code", activity: "for an activity", paused: "paused", child: "for a child",
-  timer: "for a timer", "delayed start": "for their start", signal: "for a signal",
+  queued: "in a queue", "workflow task": "in their code", activity: "for an activity", paused: "for a paused activity",
+  child: "for a child", timer: "for a timer", "delayed start": "for their start", signal: "for a signal", "workflow paused": "paused",
 };
 
 /**

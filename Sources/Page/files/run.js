@@ -170,9 +170,10 @@ export function run(visit) {
     }
     const { steps, resetPoints, events, end } = history;
     const [isOpen, isSwift] = [!info.closeTime, info.taskQueue === FUNCTION_QUEUE];
+    const isPaused = words(info.status, "STATUS") === "paused";
     // The events of a pending task count in the length before they are stored.
     const isWhole = Boolean(end) || (isOpen && events.length >= int(info.historyLength) - 2);
-    const subject = { run: execution, steps, resetPoints, hasWorker: !isSwift && !wait?.isStuck };
+    const subject = { run: execution, steps, resetPoints, hasWorker: !isSwift && !isPaused && !wait?.isStuck };
     const pending = description.pendingActivities ?? [];
     const input = steps[0]?.input;
     const isPlain = input?.payloads?.every((payload) => payload.metadata?.encoding === btoa("json/plain"));
@@ -183,6 +184,7 @@ export function run(visit) {
       h("div.heading", h("div.title", h("h1.id", execution.workflowId), runState(info.status, wait)), h("div.buttons",
         isOpen && [actionButton("Signal", () => actions.signal(subject)), actionButton("Update", () => actions.update(subject))],
         button("Query", () => actions.query(subject)),
+        isOpen && !isSwift && actionButton(`${isPaused ? "Unpause" : "Pause"} workflow`, () => actions.togglePause(subject, isPaused)),
         isWhole && resetPoints.length > 0 && actionButton("Reset…", () => actions.reset(subject)),
         isOpen ? ["cancel", "terminate"].map((verb) =>
           actionButton(capital(verb), () => (verb === "cancel" ? actions.cancel : actions.terminate)(subject)))
@@ -212,7 +214,7 @@ export function run(visit) {
         "Run id": id(execution.runId),
         History: [`${plural(info.historyLength, "event")}, ${bytes(info.historySizeBytes)} `,
           isWhole && button("Download", () => download(execution, history), { class: "plain" }),
-          isOpen && !isSwift && button("Call stack", () => actions.callStack(subject), { class: "plain" })],
+          isOpen && !isSwift && !isPaused && button("Call stack", () => actions.callStack(subject), { class: "plain" })],
         Memo: code(fieldsText(info.memo?.fields)),
         "Search attributes": code(fieldsText(info.searchAttributes?.indexedFields)),
       })),

@@ -66,6 +66,9 @@ function begin(type, a, before) {
     }
     case "WORKFLOW_EXECUTION_CANCEL_REQUESTED":
       return { kind: "request", tone: "message", name: "cancel", note: a.cause, caller: a.identity };
+    case "WORKFLOW_EXECUTION_PAUSED":
+    case "WORKFLOW_EXECUTION_UNPAUSED":
+      return { kind: "request", tone: "message", name: words(type, "EXECUTION"), note: a.reason, caller: a.identity };
     case "MARKER_RECORDED":
       return markerStep(a, before);
     case "UPSERT_WORKFLOW_SEARCH_ATTRIBUTES":
@@ -74,6 +77,7 @@ function begin(type, a, before) {
       return { kind: "change", name: "memo", note: fieldsText(a.upsertedMemo?.fields) };
     case "WORKFLOW_TASK_FAILED":
     case "WORKFLOW_TASK_TIMED_OUT":
+      if (a.cause?.endsWith("BEFORE_TASK_STARTED")) return undefined;
       if (a.cause?.endsWith("RESET_WORKFLOW")) return { kind: "request", tone: "message", name: "reset", note: a.failure?.message };
       return { kind: "task", tone: "failed", name: "workflow task", failure: a.failure, worker: a.identity,
         note: words(a.cause, "CAUSE") || "timed out" };

@@ -13,7 +13,7 @@ import { href, refresh, runHref, shared } from "./visit.js";
 const PAGE_SIZE = 50;
 const STATUSES = {
   "": "All", Stuck: "Stuck", Running: "Running", Completed: "Completed", Failed: "Failed", TimedOut: "Timed out",
-  Canceled: "Canceled", Terminated: "Terminated", ContinuedAsNew: "Continued",
+  Paused: "Paused", Canceled: "Canceled", Terminated: "Terminated", ContinuedAsNew: "Continued",
 };
 const COMPARISON = /^[(\s]*(NOT[(\s]+)?(`[^`]+`|\w+)(\s*(=|!=|<|>)|\s+(IS|IN|NOT|BETWEEN|STARTS_WITH)\b)/i;
 

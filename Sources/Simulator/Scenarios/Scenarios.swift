@@ -12,6 +12,8 @@ public enum ScenarioKind: Sendable {
     case signals
     /// One of three updates breaks its workflow task.
     case updates
+    /// Workers poll while a run is paused.
+    case pause
     /// Tasks end while they are handed to a poll, and a worker shuts down.
     case polls
     /// A worker neglects its sticky queue.
@@ -30,6 +32,7 @@ public enum ScenarioKind: Sendable {
     case schedule
 
     public static let ordinary: [ScenarioKind] = [
+        .pause,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities, .schedule,
     ]
 
@@ -38,6 +41,7 @@ public enum ScenarioKind: Sendable {
         case .queries: QueryScenario(client)
         case .signals: SignalScenario(client)
         case .updates: UpdateScenario(client)
+        case .pause: PauseScenario(client)
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
         case .rate: RateScenario(client)

@@ -103,7 +103,9 @@ final class PendingQueries {
     func dispatch(_ number: UInt64, mayStick: Bool = true) {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
-        if let reason = obstacle(to: query, run) {
+        if run.isPaused {
+            remove(number)?.call.respond(Temporal.QueryWorkflowResponse(queryRejected: .init(status: .paused)))
+        } else if let reason = obstacle(to: query, run) {
             if let call = remove(number)?.call { ExecutionRejection.notReady(reason).fail(call) }
         } else if run.state.workflowTask != nil {
             dispatcher.remove(.query(number))

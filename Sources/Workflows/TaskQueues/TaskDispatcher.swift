@@ -108,7 +108,7 @@ final class TaskDispatcher {
                 // A former leader may have done it.
                 withdraw(.workflow(token.run))
                 withdraw(.activity(token.run, scheduledEventID: token.scheduledEventID))
-            case .closed(let index): withdraw(.workflow(index))
+            case .closed(let index), .workflowTaskWithdrawn(let index): withdraw(.workflow(index))
             case .admissionChanged(let index): followAdmission(of: index)
             case .queueChanged(let namespace, let kind, let name):
                 followSettings(

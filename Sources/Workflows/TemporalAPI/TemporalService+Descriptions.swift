@@ -18,7 +18,7 @@ extension Execution {
         return Temporal.WorkflowExecutionInfo(
             execution: execution, type: request.workflowType,
             startTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
-            closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: state.status,
+            closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: shownStatus,
             historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentExecution: state.parent?.execution,
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
@@ -66,7 +66,10 @@ extension Execution {
                     ? .never : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
                 cancelRequested: state.isCancelRequested,
                 originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
-                resetRunID: state.resetRunID, requestIDInfos: requestIDs))
+                resetRunID: state.resetRunID, requestIDInfos: requestIDs,
+                pauseInfo: currentPause.map {
+                    .init(identity: $0.identity, pausedTime: .init(milliseconds: $0.milliseconds), reason: $0.reason)
+                }))
     }
 
     private var requestIDs: [String: Temporal.RequestIdInfo] {

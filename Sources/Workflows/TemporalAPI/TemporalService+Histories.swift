@@ -66,6 +66,10 @@ extension TemporalService {
         _ call: any ServiceCall
     ) -> Temporal.GetWorkflowExecutionHistoryResponse? {
         if request.historyEventFilterType == .closeEvent {
+            // Temporal's command line expects a last event of each run whose status is not `running`.
+            if run.isPaused, !request.waitNewEvent, run.history.has(run.history.count) {
+                return Temporal.GetWorkflowExecutionHistoryResponse(history: run.closeEvent(followsRuns: true))
+            }
             if run.isRunning { return request.waitNewEvent ? nil : Temporal.GetWorkflowExecutionHistoryResponse() }
             return Temporal.GetWorkflowExecutionHistoryResponse(
                 history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")))

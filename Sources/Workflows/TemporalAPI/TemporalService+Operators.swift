@@ -19,6 +19,20 @@ extension TemporalService {
         }
     }
 
+    func pauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.PauseWorkflowExecutionRequest) {
+        guard call.accept(request.run) else { return }
+        workflows.execute(.pause(.init(request: request)), in: namespace, for: call) { _ in
+            Temporal.PauseWorkflowExecutionResponse()
+        }
+    }
+
+    func unpauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseWorkflowExecutionRequest) {
+        guard call.accept(request.run) else { return }
+        workflows.execute(.unpause(.init(request: request)), in: namespace, for: call) { _ in
+            Temporal.UnpauseWorkflowExecutionResponse()
+        }
+    }
+
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {
         workflows.execute(.pauseActivity(.init(request: request)), in: namespace, for: call) { _ in
             Temporal.PauseActivityExecutionResponse()

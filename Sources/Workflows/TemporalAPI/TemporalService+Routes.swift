@@ -25,6 +25,8 @@ extension TemporalService {
         serve(Self.requestCancelWorkflowExecution, on: router)
         serve(Self.signalWorkflowExecution, on: router)
         serve(Self.terminateWorkflowExecution, on: router)
+        serve(Self.pauseWorkflowExecution, on: router)
+        serve(Self.unpauseWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
         serve(Self.respondQueryTaskCompleted, on: router)
         serve(Self.resetStickyTaskQueue, on: router)

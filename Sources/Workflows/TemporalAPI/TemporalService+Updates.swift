@@ -174,7 +174,7 @@ extension TemporalService {
             awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: !isNew, call) {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
-                    runID: runID, started: isNew, status: isNew ? .running : run.state.status,
+                    runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
                     firstExecutionRunID: run.state.firstRunID, link: start.link(to: runID, run, in: namespace))
                 return Temporal.ExecuteMultiOperationResponse(responses: [
                     .init(response: .startWorkflow(started)),

@@ -34,7 +34,7 @@ struct TemporalService {
             return Temporal.StartWorkflowExecutionResponse(
                 runID: runID,
                 eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
-                started: isNew, status: run?.state.status ?? .unspecified,
+                started: isNew, status: run?.shownStatus ?? .unspecified,
                 firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run, in: namespace))
         }
     }

@@ -66,6 +66,8 @@ typedef struct Raftoral__Engine__ChangeActivityOptions Raftoral__Engine__ChangeA
 typedef struct Raftoral__Engine__SignalExecution Raftoral__Engine__SignalExecution;
 typedef struct Raftoral__Engine__CancelExecution Raftoral__Engine__CancelExecution;
 typedef struct Raftoral__Engine__TerminateExecution Raftoral__Engine__TerminateExecution;
+typedef struct Raftoral__Engine__PauseExecution Raftoral__Engine__PauseExecution;
+typedef struct Raftoral__Engine__UnpauseExecution Raftoral__Engine__UnpauseExecution;
 typedef struct Raftoral__Engine__StartTask Raftoral__Engine__StartTask;
 typedef struct Raftoral__Engine__ReturnTask Raftoral__Engine__ReturnTask;
 typedef struct Raftoral__Engine__ReclaimTask Raftoral__Engine__ReclaimTask;
@@ -83,6 +85,7 @@ typedef struct Raftoral__Engine__ChangeSearchAttributes__AddedEntry Raftoral__En
 typedef struct Raftoral__Engine__HistoryPosition Raftoral__Engine__HistoryPosition;
 typedef struct Raftoral__Engine__ExecutionState Raftoral__Engine__ExecutionState;
 typedef struct Raftoral__Engine__Trouble Raftoral__Engine__Trouble;
+typedef struct Raftoral__Engine__WorkflowPause Raftoral__Engine__WorkflowPause;
 typedef struct Raftoral__Engine__AttachedRequest Raftoral__Engine__AttachedRequest;
 typedef struct Raftoral__Engine__FunctionState Raftoral__Engine__FunctionState;
 typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecution;
@@ -162,6 +165,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_SCHEDULE = 35,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADVANCE_SCHEDULE = 36,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TIME_ZONE = 37,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PAUSE = 95,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UNPAUSE = 96,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
@@ -266,6 +271,14 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__SetTimeZone *time_zone;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__PauseExecution *pause;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__UnpauseExecution *unpause;
     /*
      * likewise
      */
@@ -1054,6 +1067,26 @@ struct  Raftoral__Engine__TerminateExecution
     , NULL }
 
 
+struct  Raftoral__Engine__PauseExecution
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__PAUSE_EXECUTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pause_execution__descriptor) \
+    , NULL }
+
+
+struct  Raftoral__Engine__UnpauseExecution
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__UNPAUSE_EXECUTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__unpause_execution__descriptor) \
+    , NULL }
+
+
 struct  Raftoral__Engine__StartTask
 {
   ProtobufCMessage base;
@@ -1429,6 +1462,11 @@ struct  Raftoral__Engine__ExecutionState
    */
   Raftoral__Engine__Trouble *trouble;
   /*
+   * the last ones; the run is paused unless the very last is over
+   */
+  size_t n_pauses;
+  Raftoral__Engine__WorkflowPause **pauses;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -1439,7 +1477,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -1473,6 +1511,21 @@ struct  Raftoral__Engine__Trouble
 #define RAFTORAL__ENGINE__TROUBLE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__trouble__descriptor) \
     , 0, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_TASK_FAILED_CAUSE__WORKFLOW_TASK_FAILED_CAUSE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__Engine__WorkflowPause
+{
+  ProtobufCMessage base;
+  int64_t milliseconds;
+  char *identity;
+  char *reason;
+  char *request_id;
+  protobuf_c_boolean is_over;
+  char *unpause_request_id;
+};
+#define RAFTORAL__ENGINE__WORKFLOW_PAUSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_pause__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1756,10 +1809,14 @@ struct  Raftoral__Engine__PendingActivity
    * of the attempt that is under way
    */
   Raftoral__Engine__Slot *slot;
+  /*
+   * its run is paused
+   */
+  protobuf_c_boolean is_held;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0 }
 
 
 struct  Raftoral__Engine__ActivityPause
@@ -2536,6 +2593,44 @@ Raftoral__Engine__TerminateExecution *
 void   raftoral__engine__terminate_execution__free_unpacked
                      (Raftoral__Engine__TerminateExecution *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__PauseExecution methods */
+void   raftoral__engine__pause_execution__init
+                     (Raftoral__Engine__PauseExecution         *message);
+size_t raftoral__engine__pause_execution__get_packed_size
+                     (const Raftoral__Engine__PauseExecution   *message);
+size_t raftoral__engine__pause_execution__pack
+                     (const Raftoral__Engine__PauseExecution   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__pause_execution__pack_to_buffer
+                     (const Raftoral__Engine__PauseExecution   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__PauseExecution *
+       raftoral__engine__pause_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__pause_execution__free_unpacked
+                     (Raftoral__Engine__PauseExecution *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__UnpauseExecution methods */
+void   raftoral__engine__unpause_execution__init
+                     (Raftoral__Engine__UnpauseExecution         *message);
+size_t raftoral__engine__unpause_execution__get_packed_size
+                     (const Raftoral__Engine__UnpauseExecution   *message);
+size_t raftoral__engine__unpause_execution__pack
+                     (const Raftoral__Engine__UnpauseExecution   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__unpause_execution__pack_to_buffer
+                     (const Raftoral__Engine__UnpauseExecution   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__UnpauseExecution *
+       raftoral__engine__unpause_execution__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__unpause_execution__free_unpacked
+                     (Raftoral__Engine__UnpauseExecution *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartTask methods */
 void   raftoral__engine__start_task__init
                      (Raftoral__Engine__StartTask         *message);
@@ -2842,6 +2937,25 @@ Raftoral__Engine__Trouble *
                       const uint8_t       *data);
 void   raftoral__engine__trouble__free_unpacked
                      (Raftoral__Engine__Trouble *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__WorkflowPause methods */
+void   raftoral__engine__workflow_pause__init
+                     (Raftoral__Engine__WorkflowPause         *message);
+size_t raftoral__engine__workflow_pause__get_packed_size
+                     (const Raftoral__Engine__WorkflowPause   *message);
+size_t raftoral__engine__workflow_pause__pack
+                     (const Raftoral__Engine__WorkflowPause   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__workflow_pause__pack_to_buffer
+                     (const Raftoral__Engine__WorkflowPause   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__WorkflowPause *
+       raftoral__engine__workflow_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__workflow_pause__free_unpacked
+                     (Raftoral__Engine__WorkflowPause *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AttachedRequest methods */
 void   raftoral__engine__attached_request__init
@@ -3199,6 +3313,12 @@ typedef void (*Raftoral__Engine__CancelExecution_Closure)
 typedef void (*Raftoral__Engine__TerminateExecution_Closure)
                  (const Raftoral__Engine__TerminateExecution *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__PauseExecution_Closure)
+                 (const Raftoral__Engine__PauseExecution *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__UnpauseExecution_Closure)
+                 (const Raftoral__Engine__UnpauseExecution *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__StartTask_Closure)
                  (const Raftoral__Engine__StartTask *message,
                   void *closure_data);
@@ -3249,6 +3369,9 @@ typedef void (*Raftoral__Engine__ExecutionState_Closure)
                   void *closure_data);
 typedef void (*Raftoral__Engine__Trouble_Closure)
                  (const Raftoral__Engine__Trouble *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__WorkflowPause_Closure)
+                 (const Raftoral__Engine__WorkflowPause *message,
                   void *closure_data);
 typedef void (*Raftoral__Engine__AttachedRequest_Closure)
                  (const Raftoral__Engine__AttachedRequest *message,
@@ -3336,6 +3459,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_activity_option
 extern const ProtobufCMessageDescriptor raftoral__engine__signal_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__cancel_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__terminate_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__pause_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__unpause_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_task__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__return_task__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reclaim_task__descriptor;
@@ -3353,6 +3478,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_search_attribut
 extern const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__trouble__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__workflow_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor;

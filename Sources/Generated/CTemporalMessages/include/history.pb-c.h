@@ -43,6 +43,8 @@ typedef struct Temporal__Api__History__V1__TimerCanceledEventAttributes Temporal
 typedef struct Temporal__Api__History__V1__MarkerRecordedEventAttributes Temporal__Api__History__V1__MarkerRecordedEventAttributes;
 typedef struct Temporal__Api__History__V1__MarkerRecordedEventAttributes__DetailsEntry Temporal__Api__History__V1__MarkerRecordedEventAttributes__DetailsEntry;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes;
+typedef struct Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes;
+typedef struct Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes Temporal__Api__History__V1__WorkflowExecutionCancelRequestedEventAttributes;
 typedef struct Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes Temporal__Api__History__V1__WorkflowExecutionCanceledEventAttributes;
@@ -138,7 +140,9 @@ typedef enum {
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ACCEPTED_EVENT_ATTRIBUTES = 46,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_COMPLETED_EVENT_ATTRIBUTES = 48,
   TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UPDATE_ADMITTED_EVENT_ATTRIBUTES = 52,
-  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES = 60
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES = 60,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_PAUSED_EVENT_ATTRIBUTES = 63,
+  TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES_WORKFLOW_EXECUTION_UNPAUSED_EVENT_ATTRIBUTES = 64
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__CASE)
 } Temporal__Api__History__V1__HistoryEvent__AttributesCase;
 
@@ -209,6 +213,8 @@ struct  Temporal__Api__History__V1__HistoryEvent
     Temporal__Api__History__V1__WorkflowExecutionUpdateCompletedEventAttributes *workflow_execution_update_completed_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionUpdateAdmittedEventAttributes *workflow_execution_update_admitted_event_attributes;
     Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes *workflow_execution_options_updated_event_attributes;
+    Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *workflow_execution_paused_event_attributes;
+    Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *workflow_execution_unpaused_event_attributes;
   };
 };
 #define TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__INIT \
@@ -561,6 +567,30 @@ struct  Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_SIGNALED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor) \
     , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes
+{
+  ProtobufCMessage base;
+  char *identity;
+  char *reason;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_PAUSED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes
+{
+  ProtobufCMessage base;
+  char *identity;
+  char *reason;
+  char *request_id;
+};
+#define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_UNPAUSED_EVENT_ATTRIBUTES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes
@@ -1472,6 +1502,44 @@ Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *
 void   temporal__api__history__v1__workflow_execution_signaled_event_attributes__free_unpacked
                      (Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes methods */
+void   temporal__api__history__v1__workflow_execution_paused_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes         *message);
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message);
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__workflow_execution_paused_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *
+       temporal__api__history__v1__workflow_execution_paused_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__workflow_execution_paused_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes methods */
+void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__init
+                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes         *message);
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__get_packed_size
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message);
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message,
+                      uint8_t             *out);
+size_t temporal__api__history__v1__workflow_execution_unpaused_event_attributes__pack_to_buffer
+                     (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *
+       temporal__api__history__v1__workflow_execution_unpaused_event_attributes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__history__v1__workflow_execution_unpaused_event_attributes__free_unpacked
+                     (Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes methods */
 void   temporal__api__history__v1__workflow_execution_terminated_event_attributes__init
                      (Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes         *message);
@@ -2157,6 +2225,12 @@ typedef void (*Temporal__Api__History__V1__MarkerRecordedEventAttributes_Closure
 typedef void (*Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes_Closure)
                  (const Temporal__Api__History__V1__WorkflowExecutionSignaledEventAttributes *message,
                   void *closure_data);
+typedef void (*Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__WorkflowExecutionPausedEventAttributes *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes_Closure)
+                 (const Temporal__Api__History__V1__WorkflowExecutionUnpausedEventAttributes *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes_Closure)
                  (const Temporal__Api__History__V1__WorkflowExecutionTerminatedEventAttributes *message,
                   void *closure_data);
@@ -2286,6 +2360,8 @@ extern const ProtobufCMessageDescriptor temporal__api__history__v1__timer_cancel
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__marker_recorded_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__marker_recorded_event_attributes__details_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_signaled_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_paused_event_attributes__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_unpaused_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_terminated_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_cancel_requested_event_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_canceled_event_attributes__descriptor;

@@ -39,11 +39,12 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
   protobuf_c_boolean async_update;
   protobuf_c_boolean worker_heartbeats;
   protobuf_c_boolean reported_problems_search_attribute;
+  protobuf_c_boolean workflow_pause;
   protobuf_c_boolean worker_poll_complete_on_shutdown;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__capabilities__descriptor) \
-    , 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

@@ -22,6 +22,7 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionInfo Temporal__Api__Workflow__V1__WorkflowExecutionInfo;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry;
+typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionConfig Temporal__Api__Workflow__V1__WorkflowExecutionConfig;
 typedef struct Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingChildExecutionInfo Temporal__Api__Workflow__V1__PendingChildExecutionInfo;
@@ -114,11 +115,24 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo
   char *reset_run_id;
   size_t n_request_id_infos;
   Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry **request_id_infos;
+  Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *pause_info;
   ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_EXTENDED_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_extended_info__descriptor) \
-    , NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL, {0,NULL} }
+    , NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL, NULL, {0,NULL} }
+
+
+struct  Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo
+{
+  ProtobufCMessage base;
+  char *identity;
+  Temporal__Api__Common__V1__Timestamp *paused_time;
+  char *reason;
+};
+#define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_PAUSE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_pause_info__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionConfig
@@ -455,6 +469,25 @@ Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *
 void   temporal__api__workflow__v1__workflow_execution_extended_info__free_unpacked
                      (Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo methods */
+void   temporal__api__workflow__v1__workflow_execution_pause_info__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo         *message);
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message);
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__workflow_execution_pause_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
+       temporal__api__workflow__v1__workflow_execution_pause_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionConfig methods */
 void   temporal__api__workflow__v1__workflow_execution_config__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionConfig         *message);
@@ -709,6 +742,9 @@ typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__Reque
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionConfig_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
                   void *closure_data);
@@ -769,6 +805,7 @@ typedef void (*Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo_Closure)
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_pause_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_config__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_workflow_task_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_child_execution_info__descriptor;

@@ -91,6 +91,10 @@ typedef struct Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionReques
 typedef struct Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__SignalWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest;
 typedef struct Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse;
+typedef struct Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest;
+typedef struct Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse;
+typedef struct Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest;
+typedef struct Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest;
 typedef struct Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse;
 typedef struct Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest Temporal__Api__Workflowservice__V1__ListOpenWorkflowExecutionsRequest;
@@ -1043,6 +1047,54 @@ struct  Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__TERMINATE_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  char *run_id;
+  char *identity;
+  char *reason;
+  char *request_id;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__PAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor) \
+     }
+
+
+struct  Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  char *run_id;
+  char *identity;
+  char *reason;
+  char *request_id;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__WORKFLOWSERVICE__V1__UNPAUSE_WORKFLOW_EXECUTION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor) \
      }
 
 
@@ -3264,6 +3316,82 @@ Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *
 void   temporal__api__workflowservice__v1__terminate_workflow_execution_response__free_unpacked
                      (Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest methods */
+void   temporal__api__workflowservice__v1__pause_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest         *message);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__pause_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__pause_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse methods */
+void   temporal__api__workflowservice__v1__pause_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse         *message);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__pause_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__pause_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__pause_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest methods */
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__init
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest         *message);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_request__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *
+       temporal__api__workflowservice__v1__unpause_workflow_execution_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_request__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse methods */
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__init
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse         *message);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__get_packed_size
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflowservice__v1__unpause_workflow_execution_response__pack_to_buffer
+                     (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *
+       temporal__api__workflowservice__v1__unpause_workflow_execution_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflowservice__v1__unpause_workflow_execution_response__free_unpacked
+                     (Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest methods */
 void   temporal__api__workflowservice__v1__list_workflow_executions_request__init
                      (Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest         *message);
@@ -4882,6 +5010,18 @@ typedef void (*Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionReq
 typedef void (*Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse_Closure)
                  (const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse_Closure)
+                 (const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest_Closure)
                  (const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *message,
                   void *closure_data);
@@ -5233,6 +5373,14 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                        const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *input,
                                        Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse_Closure closure,
                                        void *closure_data);
+  void (*pause_workflow_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *input,
+                                   Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse_Closure closure,
+                                   void *closure_data);
+  void (*unpause_workflow_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                     const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *input,
+                                     Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse_Closure closure,
+                                     void *closure_data);
   void (*list_workflow_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                    const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *input,
                                    Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure closure,
@@ -5448,6 +5596,8 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## request_cancel_workflow_execution,\
       function_prefix__ ## signal_workflow_execution,\
       function_prefix__ ## terminate_workflow_execution,\
+      function_prefix__ ## pause_workflow_execution,\
+      function_prefix__ ## unpause_workflow_execution,\
       function_prefix__ ## list_workflow_executions,\
       function_prefix__ ## list_open_workflow_executions,\
       function_prefix__ ## list_closed_workflow_executions,\
@@ -5586,6 +5736,14 @@ void temporal__api__workflowservice__v1__workflow_service__terminate_workflow_ex
                                                                                         const Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionRequest *input,
                                                                                         Temporal__Api__Workflowservice__V1__TerminateWorkflowExecutionResponse_Closure closure,
                                                                                         void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__pause_workflow_execution(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__PauseWorkflowExecutionResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__unpause_workflow_execution(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__UnpauseWorkflowExecutionResponse_Closure closure,
+                                                                                      void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__list_workflow_executions(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsRequest *input,
                                                                                     Temporal__Api__Workflowservice__V1__ListWorkflowExecutionsResponse_Closure closure,
@@ -5833,6 +5991,10 @@ extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__sign
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__terminate_workflow_execution_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_workflow_execution_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__pause_workflow_execution_response__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_workflow_execution_request__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__unpause_workflow_execution_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workflow_executions_request__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_workflow_executions_response__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_open_workflow_executions_request__descriptor;

@@ -1,0 +1,52 @@
+import RaftoralEngine
+import RaftoralStorage
+
+// The store has a paused run as a running one. Only what it waits for tells them apart.
+extension RunSearch {
+    private static let running: Int64 = 1
+    private static let paused: Int64 = 8
+
+    /// Makes the comparisons of the status tell paused runs from running ones.
+    func tellingPauses(in condition: Condition) throws(StorageError) -> Condition {
+        guard condition.terms.contains(where: Self.separatesPauses), try hasPausedRuns() else { return condition }
+        return Self.tellingPauses(in: condition)
+    }
+
+    /// As `count`, with the paused runs under their own status.
+    func countWithPauses(_ condition: Condition) throws(StorageError) -> [Int64: Int64] {
+        var counts = try count(condition)
+        guard counts[Self.running] != nil, try hasPausedRuns() else { return counts }
+        let pausedCount = try count(.all(condition.conjuncts + [Self.openRuns(isPaused: true)]))[Self.running] ?? 0
+        counts[Self.running, default: 0] -= pausedCount
+        counts[Self.paused] = pausedCount
+        return counts.filter { $0.value > 0 }
+    }
+
+    private func hasPausedRuns() throws(StorageError) -> Bool {
+        try database.number(
+            "SELECT 1 FROM wait_groups WHERE namespace = ? AND kind = ? LIMIT 1", .integer(namespace),
+            .integer(Wait.Kind.workflowPaused.rawValue)) == 1
+    }
+
+    private static func separatesPauses(_ term: Term) -> Bool {
+        guard case .column(.status, _) = term.subject else { return false }
+        return term.statuses.contains(running) != term.statuses.contains(paused)
+    }
+
+    private static func openRuns(isPaused: Bool) -> Condition {
+        let kind = Wait.Kind.workflowPaused.rawValue
+        return .term(Term(subject: .wait(isPaused ? "g.kind = \(kind)" : "g.kind != \(kind)")))
+    }
+
+    private static func tellingPauses(in condition: Condition) -> Condition {
+        switch condition {
+        case .all(let parts): return .all(parts.map { tellingPauses(in: $0) })
+        case .any(let parts): return .any(parts.map { tellingPauses(in: $0) })
+        case .term(let term):
+            guard separatesPauses(term) else { return condition }
+            let open = openRuns(isPaused: term.statuses.contains(paused))
+            let ended = term.statuses.filter { $0 != running && $0 != paused }
+            return ended.isEmpty ? open : .any([open, .column(.status, .oneOf(ended.map(StateValue.integer)))])
+        }
+    }
+}

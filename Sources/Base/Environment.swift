@@ -284,6 +284,8 @@ public struct Environment {
     public var workflowClock: (any Clock)?
     /// Seeds everything random in the node.
     public var randomSeed: UInt64
+    /// Gives bits that nobody can guess, which those from the seed are not. Nil in simulations, where all follows from the seed.
+    package var secretWord: (() -> UInt64)?
     /// What this process says of itself with every call that it makes: names and values of metadata. Never logged.
     public var credentials: [(name: String, value: String)] = []
 

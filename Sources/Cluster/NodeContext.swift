@@ -54,6 +54,9 @@ package final class NodeContext {
     /// Stops the node at once. What was acknowledged is on disk.
     package func stop(because error: NodeError) { onFailure(error) }
 
+    /// For keys and tokens that nobody may guess.
+    package func makeSecretWord() -> UInt64 { environment.secretWord?() ?? random.next() }
+
     /// Unique in the cluster, because the incarnations of a node are.
     package func makeRequestID() -> String {
         "\(id)-\(incarnation)-" + String(UInt64.random(in: 0 ... .max, using: &random), radix: 36)

@@ -88,7 +88,7 @@ extension ExecutionMachine {
     /// The run of the entry, from level 7 on. An entry of the cluster itself is in the namespace of its run.
     private func enter(_ target: Target) -> Execution? {
         guard rules.readsStore, let run = target.name(in: scope.number).flatMap(lookUp) else { return nil }
-        if case .own = target, let namespace = run.space { scope = namespace }
+        if target.isInAnyNamespace, let namespace = run.space { scope = namespace }
         return run
     }
 
@@ -114,7 +114,7 @@ extension ExecutionMachine {
         }
         return Change(
             index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
-            injectedBugs: injectedBugs, zones: zones)
+            injectedBugs: injectedBugs, zones: zones, endpoints: endpoints)
     }
 
     func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
@@ -124,7 +124,7 @@ extension ExecutionMachine {
         // The cluster has level 7 a moment before the engine has.
         case .registerNamespace where !rules.readsStore, .updateNamespace where !rules.readsStore,
             .delete where !rules.readsStore, .configureQueue where !rules.readsStore,
-            .startBatch where !rules.readsStore:
+            .putEndpoint where !rules.hasNexus, .startBatch where !rules.readsStore:
             throw .outdated
         case .pause where !rules.readsStore, .unpause where !rules.readsStore: throw .outdated
         case .start(let start): return try apply(start, &change)
@@ -247,6 +247,18 @@ extension ExecutionMachine {
             return try update(task(admission.run), &change) { run, change throws(ExecutionRejection) in
                 admission.onlyCounts ? run.countForLimit() : try run.admit(&change)
             }
+        case .putEndpoint(let put):
+            try endpoints.apply(put, namespaces, at: change.now)
+            return .done
+        case .deleteEndpoint(let deletion):
+            try endpoints.apply(deletion)
+            return .done
+        case .endNexusAttempt(let end):
+            try apply(end, &change)
+            return .done
+        case .completeOperation(let completion):
+            try apply(completion, &change)
+            return .done
         case .batchStep(let step):
             try apply(step, &change)
             return .done

@@ -14,6 +14,7 @@ struct Change {
     let limits: WorkflowLimits
     let injectedBugs: EngineInjectedBugs
     var zones = TimeZones()
+    var endpoints: NexusEndpoints?
     /// Below level 7: what the proposer has found out about the id of a child.
     var former: FormerRun?
     /// Below level 7: whether the oldest ended runs leave memory when another one ends.

@@ -22,10 +22,11 @@ public final class ExecutionMachine {
     /// One of them.
     package var scheduler: (any Scheduler)?
     package var zones = TimeZones()
+    package let endpoints = NexusEndpoints()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
     public package(set) var namespaces = Namespaces()
-    /// The namespace of the entry that is being applied. No entry reaches into another one.
+    /// The namespace of the entry that is being applied. Only the end of a Nexus operation reaches into another one.
     var scope: Namespace
     /// Of the entry that a feature is applying.
     package internal(set) var entryIndex: LogIndex = 0
@@ -112,6 +113,10 @@ public final class ExecutionMachine {
         if !run.withdrawnActivities.isEmpty {
             change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
             run.withdrawnActivities = []
+        }
+        if run.hasOperations || !run.state.operations.isEmpty {
+            run.hasOperations = !run.state.operations.isEmpty
+            change.effects.append(.nexusChanged(run.id.index))
         }
         cache.didChange(run)
         changedIndex = change.index
@@ -258,6 +263,7 @@ public final class ExecutionMachine {
             && namespaces.all.map(\.record) == other.namespaces.all.map(\.record) && storedState == other.storedState
             && storedSettings == other.storedSettings && proposals == other.proposals
             && variables.hasSameState(as: other.variables) && zones == other.zones
+            && endpoints.hasSameState(as: other.endpoints)
             && components.elementsEqual(other.components, by: { $0.hasSameState(as: $1) })
     }
 

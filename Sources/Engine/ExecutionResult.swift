@@ -20,6 +20,8 @@ public enum ExecutionEffect: Equatable, Sendable {
     case queueChanged(Namespace.Number, QueueKind, String)
     /// The run waits for a limit, or does so no more.
     case admissionChanged(LogIndex)
+    /// A run has changed that has Nexus operations, or has had some until now.
+    case nexusChanged(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
     case updateRejected(LogIndex, updateID: String, failure: [UInt8])
     /// The update has broken its workflow task; nothing is left of it.
@@ -64,6 +66,7 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     case namespaceNotFound(String)
     case namespaceExists(String)
+    case endpointExists(String)
     case namespaceDeprecated(String)
     case scheduleExists(String)
     /// The command was made for another state, such as one with fewer forgotten runs: whoever proposed it has to look again.

@@ -65,6 +65,8 @@ public struct Rules: Equatable, Sendable {
     var obeysAllFields: Bool { isLevel7 }
     /// A cron schedule may name a time zone. Before: only UTC.
     var takesZones: Bool { isLevel7 }
+    /// Workflows call Nexus operations, and have completion callbacks.
+    public var hasNexus: Bool { isLevel7 }
 
     /// The command as a program of level 6 reads it.
     static func withoutNewFields(_ command: ExecutionCommand) -> ExecutionCommand {

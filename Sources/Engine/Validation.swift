@@ -70,7 +70,7 @@ public enum Validation {
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
         return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, takesZones: true)
-            ?? event(start.byteCount)
+            ?? callbacks(of: start) ?? event(start.byteCount + start.completionCallbacks.byteCount)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
@@ -138,6 +138,8 @@ public enum Validation {
                             $0 + $1.key.utf8.count + $1.value.count
                         })
                 )
+            case .scheduleNexusOperationCommandAttributes(let asked):
+                (.badScheduleNexusOperationAttributes, event(metadata + asked.input.count))
             case .cancelWorkflowExecutionCommandAttributes(let end): (.payloadsTooLarge, event(end.details.count))
             default: (.payloadsTooLarge, event(metadata))
             }

@@ -125,9 +125,11 @@ public final class EventLoop: @unchecked Sendable {
     public var network: any Network { LoopNetwork(loop: self) }
 
     public func environment(disk: any Disk, randomSeed: UInt64) -> Environment {
-        Environment(
+        var environment = Environment(
             clock: clock, turns: turns, work: work, network: network, disk: disk, executor: self,
             stepExecutor: stepThreads, randomSeed: randomSeed)
+        environment.secretWord = { UInt64.random(in: 0 ... .max) }
+        return environment
     }
 
     // MARK: - Running

@@ -17,6 +17,7 @@ package final class Workflows: GroupService {
     package let machine: EngineMachine
     package let runs: Runs
     package let zones: ZoneLoader
+    package let nexus: NexusDispatcher
     let dispatcher: TaskDispatcher
     let registry: WorkflowRegistry
     let ownership: RunOwnership
@@ -31,7 +32,8 @@ package final class Workflows: GroupService {
         ownership = RunOwnership(group, machine, registry: registry)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         zones = ZoneLoader(group, machine)
-        jobs = [SettingsReconciler(group, machine), zones]
+        nexus = NexusDispatcher(group, machine, runs, dispatcher)
+        jobs = [SettingsReconciler(group, machine), zones, nexus]
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in
@@ -132,6 +134,7 @@ package final class Workflows: GroupService {
         guard !machine.effects.isEmpty else { return }
         var effects = machine.effects.take()
         dispatcher.handle(effects)
+        nexus.handle(effects)
         if group.isLeader { for case .closed(let index) in effects { logFailure(of: index) } }
         runs.waiters.handle(effects)
         deadlines.advanceDueRuns()

@@ -22,6 +22,15 @@ enum Target {
     /// Named by a worker's token.
     case task(LogIndex)
     case workflow(id: String, runID: String)
+    /// Named by a callback token, in whichever namespace.
+    case caller(RunName)
+
+    var isInAnyNamespace: Bool {
+        switch self {
+        case .own, .caller: true
+        default: false
+        }
+    }
 
     init(_ execution: Temporal.WorkflowExecution?, orNewestOf chain: String = "") {
         self = execution.map { .workflow(id: $0.workflowID, runID: chain.isEmpty ? $0.runID : "") } ?? .none
@@ -62,6 +71,10 @@ enum Target {
         case .park(let park): self = .own(park.run)
         case .reportTrouble(let report): self = .own(report.run)
         case .admit(let admission): self = .own(admission.run)
+        case .putEndpoint, .deleteEndpoint: self = .none
+        case .endNexusAttempt(let end): self = .own(end.run)
+        case .completeOperation(let end):
+            self = OperationReference(uncheckedToken: end.token).map { .caller($0.name) } ?? .none
         case .batchStep(let step): self = step.subject.map(Self.init) ?? .none
         case .configureQueue, .endCount, .startBatch, .endBatch: self = .none
         case .advanceSchedule(let advance):
@@ -92,6 +105,7 @@ enum Target {
         switch self {
         case .none: nil
         case .own(let index), .task(let index): .index(index)
+        case .caller(let name): name
         case .workflow(let id, let runID): RunName(workflowID: id, runID: runID, in: namespace)
         }
     }
@@ -204,6 +218,7 @@ extension Execution {
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): names(closed.child)
+        case .completion(let completion): [completion.caller.name]
         }
     }
 
@@ -221,10 +236,11 @@ extension Execution {
     }
 
     fileprivate var receiversOfEnd: [RunName] {
-        guard state.parent != nil || !state.children.isEmpty else { return [] }
+        let callers = state.callbacks.isEmpty ? [] : callersOfEnd
+        guard state.parent != nil || !state.children.isEmpty else { return callers }
         let children = state.children.lazy.filter { $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty }
         // The children that end with it report to this run.
-        return [.index(id.index), .index(state.parent?.run ?? 0)]
+        return [.index(id.index), .index(state.parent?.run ?? 0)] + callers
             + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
     }
 }

@@ -196,6 +196,7 @@ extension Execution {
         guard isRunning else { return ids }
         ids.append(min(state.previousStartedEventID + 1, history.count))
         ids += activities.map(\.scheduledEventID)
+        for operation in state.operations where !operation.isStarted { ids.append(operation.scheduledEventID) }
         return isFunction ? ids + state.children.map(\.initiatedEventID) : ids
     }
 

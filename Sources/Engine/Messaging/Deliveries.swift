@@ -11,6 +11,8 @@ extension ExecutionMachine {
         var left = Self.deliveryCountMax
         while left > 0, let index = change.senders.popFirst() {
             guard let sender = cache[index], let message = sender.state.outbox.first else { continue }
+            // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
+            if sender.space !== scope { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now { continue }
@@ -67,6 +69,7 @@ extension ExecutionMachine {
                 return .done
             }
         case .parentClosed(let closed): deliver(closed, from: sender, &change)
+        case .completion(let completion): deliver(completion, from: sender, &change)
         case nil: return
         }
     }

@@ -78,6 +78,7 @@ extension OutgoingMessage {
         case .startChild(let child): child.input.count + child.header.count
         case .signal(let signal): signal.input.count + signal.header.count
         case .childEnd(let end): end.event.attributes?.payloadByteCount ?? 0
+        case .completion(let completion): completion.outcome?.content.count ?? 0
         case .cancel, .parentClosed, nil: 0
         }
     }

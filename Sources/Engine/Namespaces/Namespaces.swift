@@ -173,6 +173,7 @@ extension ExecutionMachine {
     func apply(_ deletion: ExecutionCommand.DeleteNamespace, _ change: inout Change) throws(ExecutionRejection) {
         guard scope !== namespaces.standard else { throw .precondition("the namespace 'default' cannot be deleted") }
         guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }
+        try endpoints.requireNoTarget(in: scope)
         namespaces.remove(scope)
         scheduler?.didDelete(scope)
         runningCount -= scope.runningCount

@@ -33,6 +33,7 @@ extension ExecutionState {
         if let ended = attributes.endedChild { children.removeAll { $0.initiatedEventID == ended } }
         if let answered = attributes.answeredMessage { outbox.removeAll { $0.initiatedEventID == answered } }
         if let message = OutgoingMessage(initiatedBy: event) { outbox.append(message) }
+        operations.replay(attributes, eventID: id, now: now)
         switch attributes {
         case .workflowExecutionStartedEventAttributes(let start):
             request.memo = try? Temporal.Memo(decoding: start.memo)

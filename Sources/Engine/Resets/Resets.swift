@@ -30,6 +30,9 @@ extension ExecutionMachine {
         restored.slot = try base.slot(afterReplacing: newest)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
+        // Callers that were attached after the reset point wait, too.
+        restored.callbacks =
+            (newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base).inheritedCallbacks
         if run(base.id.index) != nil {
             update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
@@ -48,6 +51,9 @@ extension ExecutionMachine {
                 for id in (later === base ? finishID : 1)...later.history.count {
                     guard let event = later.history.event(id), let attributes = event.attributes else { continue }
                     if later === base { run.reapply(answer: attributes, change) }
+                    if later === base, !request.resetReapplyExcludeTypes.contains(.nexus) {
+                        run.reapply(operationEvent: event, change)
+                    }
                     if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
                 }
             }
@@ -133,7 +139,9 @@ extension ExecutionMachine {
             let isBase = run === chain[0]
             for id in (isBase ? finishID : 1)...run.history.count {
                 guard let event = run.history.event(id)?.attributes else { continue }
-                let isAnswer = isBase && (event.answeredMessage ?? event.endedChild ?? finishID) < finishID
+                let isAnswer =
+                    isBase
+                    && (event.answeredMessage ?? event.endedChild ?? event.answeredOperation ?? finishID) < finishID
                 guard isAnswer || request.reapplies(event.eventType) else { continue }
                 count += 1
                 byteCount += run.history.slice(from: id, through: id).count
@@ -254,8 +262,12 @@ extension Execution {
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
     {
         if self === base { for place in state.children.indices { state.children[place].parentClosePolicy = .abandon } }
+        // The new run has the callbacks.
+        let callbacks = state.callbacks
+        if state.firstRunID == base.state.firstRunID { state.callbacks = [] }
         let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
         if state.firstRunID == base.state.firstRunID {
+            state.callbacks = callbacks
             state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
             didChangeOutbox()
         }

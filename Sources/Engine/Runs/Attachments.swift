@@ -1,6 +1,6 @@
 import RaftoralTemporalMessages
 
-// `on_conflict_options`: a start that finds its workflow running leaves its request id or its links in that run.
+// `on_conflict_options`: a start that finds its workflow running leaves its request id, its callbacks or its links in that run.
 extension Execution {
     /// Request ids that `on_conflict_options` attach to one run.
     static let attachedRequestCountMax = 2_000
@@ -8,6 +8,7 @@ extension Execution {
     /// A repetition of such a start finds this run, also after its end.
     public func hasAttached(_ requestID: String) -> Bool {
         state.attachedRequests.contains { $0.requestID.isExactly(requestID) }
+            || state.callbacks.contains { $0.isAttached && $0.requestID.isExactly(requestID) }
     }
 
     func attach(
@@ -15,6 +16,8 @@ extension Execution {
     ) throws(ExecutionRejection) {
         if isTaskProtected { throw .closing }
         let requestID = options.attachRequestID ? start.requestID : ""
+        let callbacks = options.attachCompletionCallbacks ? start.completionCallbacks : []
+        try requireRoom(for: callbacks)
         if !requestID.isEmpty {
             guard state.attachedRequests.count < Self.attachedRequestCountMax else {
                 throw .precondition(
@@ -23,8 +26,12 @@ extension Execution {
             }
             state.attachedRequests.append(AttachedRequest(requestID: requestID))
         }
+        register(callbacks, requestID: requestID, isAttached: true, change)
         record(
-            [.workflowExecutionOptionsUpdatedEventAttributes(.init(attachedRequestID: requestID))],
+            [
+                .workflowExecutionOptionsUpdatedEventAttributes(
+                    .init(attachedRequestID: requestID, attachedCompletionCallbacks: callbacks))
+            ],
             links: options.attachLinks ? start.links : [], needsWorker: false, &change)
     }
 }

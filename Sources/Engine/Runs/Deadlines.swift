@@ -18,6 +18,7 @@ extension Execution {
         }
         if let first = activities.firstDeadline { next = min(next, first.milliseconds) }
         if let first = timers.firstDeadline { next = min(next, first.milliseconds) }
+        if !state.operations.isEmpty, let first = firstOperationDeadline { next = min(next, first.milliseconds) }
         return next == .max ? nil : next
     }
 
@@ -34,6 +35,8 @@ extension Execution {
                 }
             } else if let first = activities.firstDeadline, first.milliseconds == due {
                 _ = advance(activityAt: first.place, &change)
+            } else if let first = firstOperationDeadline, first.milliseconds == due {
+                step(operationAt: first.place, &change) { $0.advance(to: $1) }
             } else {
                 scheduleWorkflowTask(&change)
             }

@@ -168,6 +168,11 @@ extension Temporal.HistoryEvent.Attributes {
         case .childWorkflowExecutionCompletedEventAttributes(let event): event.result.count
         case .childWorkflowExecutionFailedEventAttributes(let event): event.failure.count
         case .childWorkflowExecutionCanceledEventAttributes(let event): event.details.count
+        case .nexusOperationCompletedEventAttributes(let event): event.result.count
+        case .nexusOperationFailedEventAttributes(let event): event.failure.count
+        case .nexusOperationCanceledEventAttributes(let event): event.failure.count
+        case .nexusOperationCancelRequestFailedEventAttributes(let event): event.failure.count
+        case .workflowExecutionOptionsUpdatedEventAttributes(let event): event.attachedCompletionCallbacks.byteCount
         case .workflowExecutionSignaledEventAttributes(let event): event.input.count + event.header.count
         default: 0
         }

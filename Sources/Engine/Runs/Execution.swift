@@ -45,6 +45,8 @@ public final class Execution {
     var signalIndex: Set<UTF8Key>?
     /// Attempts that waited for a worker and wait no more, until the machine has made effects of them.
     var withdrawnActivities: [Int64] = []
+    /// When the machine last took note of it.
+    var hasOperations: Bool
     /// Of attempts that are over, until the machine has counted them.
     var freedSlots: [Slot] = []
     /// Under which the machine has counted it.
@@ -55,6 +57,7 @@ public final class Execution {
         self.id = id
         self.state = state
         isFunction = state.function != nil
+        hasOperations = !state.operations.isEmpty
         activities = PendingList(state.activities)
         timers = PendingList(state.timers)
         self.state.activities = []
@@ -213,6 +216,8 @@ public final class Execution {
     ) {
         append(attributes, change, links: links)
         notifyParentAndChildren(attributes)
+        if !state.callbacks.isEmpty, successor == nil { triggerCallbacks(change) }
+        state.operations = []
         endWait()
         state.status = status
         state.closedMilliseconds = change.now
@@ -318,6 +323,8 @@ public final class Execution {
         if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
         count += state.attachedRequests.count * 100 + state.resetPoints.count * 200 + state.pauses.count * 300
         if state.trouble != nil { count += 2 * Trouble.messageByteCountMax }
+        for operation in state.operations { count += operation.byteCount }
+        for callback in state.callbacks { count += 500 + Int(callback.byteCount) }
         for activity in state.abandonedActivities { count += activity.byteCount }
         byteCount = count
     }

@@ -139,6 +139,10 @@ extension ExecutionMachine {
         state.lastCompletionResult = start.outcome?.result ?? []
         let run = insert(state, change)
         return try update(run, &change) { run, change throws(ExecutionRejection) in
+            if !start.request.completionCallbacks.isEmpty {
+                run.register(
+                    start.request.completionCallbacks, requestID: start.request.requestID, isAttached: false, change)
+            }
             var attributes = run.startAttributes(start.request, change.rules)
             if !start.request.cronSchedule.isEmpty { attributes.initiator = .cronSchedule }
             attributes.eagerExecutionAccepted = isEager
@@ -206,7 +210,9 @@ extension Execution {
             firstWorkflowTaskBackoff: rules.recordsDetails ? .init(milliseconds: delay) : .init(limit: delay),
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
             header: request.header, workflowID: request.workflowID,
-            rootWorkflowExecution: state.root, priority: request.priority)
+            rootWorkflowExecution: state.root, priority: request.priority,
+            completionCallbacks: state.callbacks.map(\.callback),
+            propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
     }
 }
 
@@ -220,6 +226,7 @@ extension Temporal.StartWorkflowExecutionRequest {
         }
         kept.requestEagerExecution = false
         kept.links = []
+        kept.completionCallbacks = []
         kept.onConflictOptions = nil
         return kept
     }

@@ -30,6 +30,7 @@ final class Successor {
 
 extension ExecutionMachine {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
+        if !former.state.callbacks.isEmpty { successor.state.callbacks = former.state.callbacks }
         update(insert(successor.state, change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input
@@ -45,6 +46,8 @@ extension ExecutionMachine {
                 start.continuedFailure = Temporal.Failure(message: "Failure exceeds size limit.").encoded()
             }
             if !start.lastCompletionResult.isEmpty, isTooLarge { start.lastCompletionResult = [] }
+            // The state keeps them.
+            if !start.completionCallbacks.isEmpty, isTooLarge { start.completionCallbacks = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
             if successor.initiator != .cronSchedule { run.inheritSlot(of: former) }
             for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }

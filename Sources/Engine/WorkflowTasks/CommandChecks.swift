@@ -54,6 +54,7 @@ extension Execution {
         var childCount = state.children.count
         var messageCount = state.outbox.count
         var addedByteCount = 0
+        var hasOperations = false
         for (position, command) in commands.enumerated() {
             if command.isClosing, position < commands.count - 1 {
                 return CommandProblem(
@@ -113,12 +114,16 @@ extension Execution {
             case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:
                 return CommandProblem(
                     cause: .badFailWorkflowExecutionAttributes, reason: "the command has no failure")
-            case nil:
+            case .scheduleNexusOperationCommandAttributes where rules.hasNexus,
+                .requestCancelNexusOperationCommandAttributes where rules.hasNexus:
+                hasOperations = true
+            case nil, .scheduleNexusOperationCommandAttributes, .requestCancelNexusOperationCommandAttributes:
                 return CommandProblem(
                     cause: .featureDisabled, reason: "commands of type \(command.commandType) are not supported yet")
             default: break
             }
         }
+        if hasOperations, let problem = problem(inOperationsOf: commands, change) { return problem }
         guard hasRoom(for: addedByteCount, change) else {
             return CommandProblem(
                 cause: .payloadsTooLarge,

@@ -25,6 +25,9 @@ extension Execution {
             signalOther(signal, completedID, metadata, change)
         case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
             cancelOther(cancel, completedID, metadata, change)
+        case .scheduleNexusOperationCommandAttributes(let asked): schedule(asked, completedID, metadata, change)
+        case .requestCancelNexusOperationCommandAttributes(let cancel):
+            requestCancelOfOperation(cancel.scheduledEventID, completedID, metadata, change)
         case .startTimerCommandAttributes(let timer):
             let startedID = append(
                 .timerStartedEventAttributes(

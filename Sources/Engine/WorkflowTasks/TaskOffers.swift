@@ -9,7 +9,8 @@ extension ExecutionMachine {
             guard !offers.isEmpty else { return }
             switch effect {
             case .workflowTaskQueued(let index):
-                guard let run = cache[index], let task = run.state.workflowTask, task.startedIndex == 0,
+                guard let run = cache[index], run.space === scope, let task = run.state.workflowTask,
+                    task.startedIndex == 0,
                     let place = offers.firstIndex(where: { run.isWorkflowTask(for: $0, rules) })
                 else { continue }
                 let offer = offers.remove(at: place)

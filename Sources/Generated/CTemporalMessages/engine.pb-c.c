@@ -3181,7 +3181,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[46] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[50] =
 {
   {
     "start",
@@ -3712,6 +3712,54 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "put_endpoint",
+    80,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, put_endpoint),
+    &raftoral__engine__put_endpoint__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_endpoint",
+    81,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_endpoint),
+    &raftoral__engine__delete_endpoint__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_nexus_attempt",
+    82,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_nexus_attempt),
+    &raftoral__engine__end_nexus_attempt__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "complete_operation",
+    83,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, complete_operation),
+    &raftoral__engine__complete_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "pause",
     95,
     PROTOBUF_C_LABEL_NONE,
@@ -3745,21 +3793,25 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   25,   /* field[25] = announce_query */
   41,   /* field[41] = batch_step */
   2,   /* field[2] = cancel */
+  47,   /* field[47] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
   31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
+  45,   /* field[45] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
   34,   /* field[34] = delete_schedule */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
+  46,   /* field[46] = end_nexus_attempt */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
-  44,   /* field[44] = pause */
+  48,   /* field[48] = pause */
   16,   /* field[16] = pause_activity */
+  44,   /* field[44] = put_endpoint */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
@@ -3778,18 +3830,19 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
   36,   /* field[36] = time_zone */
-  45,   /* field[45] = unpause */
+  49,   /* field[49] = unpause */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
-  { 95, 44 },
-  { 0, 46 }
+  { 80, 44 },
+  { 95, 48 },
+  { 0, 50 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3799,10 +3852,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  46,
+  50,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  3,  raftoral__engine__execution_command__number_ranges,
+  4,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7572,7 +7625,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[49] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[51] =
 {
   {
     "run_id",
@@ -8151,6 +8204,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "operations",
+    80,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_operations),
+    offsetof(Raftoral__Engine__ExecutionState, operations),
+    &raftoral__engine__pending_operation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "callbacks",
+    81,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_callbacks),
+    offsetof(Raftoral__Engine__ExecutionState, callbacks),
+    &raftoral__engine__pending_callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "pauses",
     95,
     PROTOBUF_C_LABEL_REPEATED,
@@ -8170,6 +8247,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
   47,   /* field[47] = build_place */
+  49,   /* field[49] = callbacks */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -8187,11 +8265,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   25,   /* field[25] = last_completion_result */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
+  48,   /* field[48] = operations */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
-  48,   /* field[48] = pauses */
+  50,   /* field[50] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
@@ -8214,13 +8293,14 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
   { 53, 46 },
-  { 95, 48 },
-  { 0, 49 }
+  { 80, 48 },
+  { 95, 50 },
+  { 0, 51 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -8230,10 +8310,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  49,
+  51,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  4,  raftoral__engine__execution_state__number_ranges,
+  5,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8842,7 +8922,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[9] =
 {
   {
     "initiated_event_id",
@@ -8940,10 +9020,23 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "completion",
+    80,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, completion),
+    &raftoral__engine__operation_completion__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
   4,   /* field[4] = cancel */
   5,   /* field[5] = child_end */
+  8,   /* field[8] = completion */
   7,   /* field[7] = function */
   0,   /* field[0] = initiated_event_id */
   6,   /* field[6] = parent_closed */
@@ -8951,11 +9044,12 @@ static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[
   2,   /* field[2] = start_child */
   1,   /* field[1] = user_metadata */
 };
-static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
-  { 0, 8 }
+  { 80, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -8965,10 +9059,10 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  8,
+  9,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
-  2,  raftoral__engine__outgoing_message__number_ranges,
+  3,  raftoral__engine__outgoing_message__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__outgoing_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

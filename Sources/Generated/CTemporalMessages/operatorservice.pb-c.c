@@ -2094,20 +2094,30 @@ const ProtobufCMessageDescriptor temporal__api__operatorservice__v1__list_nexus_
   (ProtobufCMessageInit) temporal__api__operatorservice__v1__list_nexus_endpoints_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[5] =
+static const ProtobufCMethodDescriptor temporal__api__operatorservice__v1__operator_service__method_descriptors[10] =
 {
   { "ListClusters", &temporal__api__operatorservice__v1__list_clusters_request__descriptor, &temporal__api__operatorservice__v1__list_clusters_response__descriptor },
   { "DeleteNamespace", &temporal__api__operatorservice__v1__delete_namespace_request__descriptor, &temporal__api__operatorservice__v1__delete_namespace_response__descriptor },
   { "AddSearchAttributes", &temporal__api__operatorservice__v1__add_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__add_search_attributes_response__descriptor },
   { "RemoveSearchAttributes", &temporal__api__operatorservice__v1__remove_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__remove_search_attributes_response__descriptor },
   { "ListSearchAttributes", &temporal__api__operatorservice__v1__list_search_attributes_request__descriptor, &temporal__api__operatorservice__v1__list_search_attributes_response__descriptor },
+  { "GetNexusEndpoint", &temporal__api__operatorservice__v1__get_nexus_endpoint_request__descriptor, &temporal__api__operatorservice__v1__get_nexus_endpoint_response__descriptor },
+  { "ListNexusEndpoints", &temporal__api__operatorservice__v1__list_nexus_endpoints_request__descriptor, &temporal__api__operatorservice__v1__list_nexus_endpoints_response__descriptor },
+  { "CreateNexusEndpoint", &temporal__api__operatorservice__v1__create_nexus_endpoint_request__descriptor, &temporal__api__operatorservice__v1__create_nexus_endpoint_response__descriptor },
+  { "UpdateNexusEndpoint", &temporal__api__operatorservice__v1__update_nexus_endpoint_request__descriptor, &temporal__api__operatorservice__v1__update_nexus_endpoint_response__descriptor },
+  { "DeleteNexusEndpoint", &temporal__api__operatorservice__v1__delete_nexus_endpoint_request__descriptor, &temporal__api__operatorservice__v1__delete_nexus_endpoint_response__descriptor },
 };
 const unsigned temporal__api__operatorservice__v1__operator_service__method_indices_by_name[] = {
   2,        /* AddSearchAttributes */
+  7,        /* CreateNexusEndpoint */
   1,        /* DeleteNamespace */
+  9,        /* DeleteNexusEndpoint */
+  5,        /* GetNexusEndpoint */
   0,        /* ListClusters */
+  6,        /* ListNexusEndpoints */
   4,        /* ListSearchAttributes */
-  3         /* RemoveSearchAttributes */
+  3,        /* RemoveSearchAttributes */
+  8         /* UpdateNexusEndpoint */
 };
 const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_service__descriptor =
 {
@@ -2116,7 +2126,7 @@ const ProtobufCServiceDescriptor temporal__api__operatorservice__v1__operator_se
   "OperatorService",
   "Temporal__Api__Operatorservice__V1__OperatorService",
   "temporal.api.operatorservice.v1",
-  5,
+  10,
   temporal__api__operatorservice__v1__operator_service__method_descriptors,
   temporal__api__operatorservice__v1__operator_service__method_indices_by_name
 };
@@ -2159,6 +2169,46 @@ void temporal__api__operatorservice__v1__operator_service__list_search_attribute
 {
   assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
   service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__operatorservice__v1__operator_service__get_nexus_endpoint(ProtobufCService *service,
+                                                                              const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *input,
+                                                                              Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse_Closure closure,
+                                                                              void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__operatorservice__v1__operator_service__list_nexus_endpoints(ProtobufCService *service,
+                                                                                const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *input,
+                                                                                Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse_Closure closure,
+                                                                                void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__operatorservice__v1__operator_service__create_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__operatorservice__v1__operator_service__update_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__operatorservice__v1__operator_service__delete_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__operatorservice__v1__operator_service__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
                                                                  Temporal__Api__Operatorservice__V1__OperatorService_ServiceDestroy destroy)

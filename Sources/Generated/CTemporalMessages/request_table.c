@@ -25,12 +25,18 @@ static const raftoral_message_type command_RecordMarkerCommandAttributes;
 static const raftoral_message_type command_RecordMarkerCommandAttributes_DetailsEntry;
 static const raftoral_message_type command_RequestCancelActivityTaskCommandAttributes;
 static const raftoral_message_type command_RequestCancelExternalWorkflowExecutionCommandAttributes;
+static const raftoral_message_type command_RequestCancelNexusOperationCommandAttributes;
 static const raftoral_message_type command_ScheduleActivityTaskCommandAttributes;
+static const raftoral_message_type command_ScheduleNexusOperationCommandAttributes;
+static const raftoral_message_type command_ScheduleNexusOperationCommandAttributes_NexusHeaderEntry;
 static const raftoral_message_type command_SignalExternalWorkflowExecutionCommandAttributes;
 static const raftoral_message_type command_StartChildWorkflowExecutionCommandAttributes;
 static const raftoral_message_type command_StartTimerCommandAttributes;
 static const raftoral_message_type command_UpsertWorkflowSearchAttributesCommandAttributes;
 static const raftoral_message_type common_ActivityType;
+static const raftoral_message_type common_Callback;
+static const raftoral_message_type common_Callback_Nexus;
+static const raftoral_message_type common_Callback_Nexus_HeaderEntry;
 static const raftoral_message_type common_Execution;
 static const raftoral_message_type common_Header;
 static const raftoral_message_type common_Header_FieldsEntry;
@@ -84,12 +90,32 @@ static const raftoral_message_type namespace_NamespaceConfig;
 static const raftoral_message_type namespace_NamespaceFilter;
 static const raftoral_message_type namespace_UpdateNamespaceInfo;
 static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry;
+static const raftoral_message_type nexus_CancelOperationResponse;
+static const raftoral_message_type nexus_EndpointSpec;
+static const raftoral_message_type nexus_EndpointTarget;
+static const raftoral_message_type nexus_EndpointTarget_External;
+static const raftoral_message_type nexus_EndpointTarget_Worker;
+static const raftoral_message_type nexus_Failure;
+static const raftoral_message_type nexus_Failure_MetadataEntry;
+static const raftoral_message_type nexus_HandlerError;
+static const raftoral_message_type nexus_Link;
+static const raftoral_message_type nexus_PropagatedSerializationContext;
+static const raftoral_message_type nexus_Response;
+static const raftoral_message_type nexus_StartOperationResponse;
+static const raftoral_message_type nexus_StartOperationResponse_Async;
+static const raftoral_message_type nexus_StartOperationResponse_Sync;
+static const raftoral_message_type nexus_UnsuccessfulOperationError;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest;
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry;
+static const raftoral_message_type operatorservice_CreateNexusEndpointRequest;
 static const raftoral_message_type operatorservice_DeleteNamespaceRequest;
+static const raftoral_message_type operatorservice_DeleteNexusEndpointRequest;
+static const raftoral_message_type operatorservice_GetNexusEndpointRequest;
 static const raftoral_message_type operatorservice_ListClustersRequest;
+static const raftoral_message_type operatorservice_ListNexusEndpointsRequest;
 static const raftoral_message_type operatorservice_ListSearchAttributesRequest;
 static const raftoral_message_type operatorservice_RemoveSearchAttributesRequest;
+static const raftoral_message_type operatorservice_UpdateNexusEndpointRequest;
 static const raftoral_message_type protocol_Message;
 static const raftoral_message_type query_WorkflowQuery;
 static const raftoral_message_type query_WorkflowQueryResult;
@@ -181,6 +207,7 @@ static const raftoral_message_type workflowservice_PauseActivityExecutionRequest
 static const raftoral_message_type workflowservice_PauseActivityRequest;
 static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest;
+static const raftoral_message_type workflowservice_PollNexusTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollWorkflowExecutionUpdateRequest;
 static const raftoral_message_type workflowservice_PollWorkflowTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollWorkflowTaskQueueRequest_Capabilities;
@@ -201,6 +228,8 @@ static const raftoral_message_type workflowservice_RespondActivityTaskCompletedB
 static const raftoral_message_type workflowservice_RespondActivityTaskCompletedRequest;
 static const raftoral_message_type workflowservice_RespondActivityTaskFailedByIdRequest;
 static const raftoral_message_type workflowservice_RespondActivityTaskFailedRequest;
+static const raftoral_message_type workflowservice_RespondNexusTaskCompletedRequest;
+static const raftoral_message_type workflowservice_RespondNexusTaskFailedRequest;
 static const raftoral_message_type workflowservice_RespondQueryTaskCompletedRequest;
 static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedRequest;
 static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedRequest_Capabilities;
@@ -347,8 +376,8 @@ static const raftoral_field_rule command_Command_fields[303] = {
     [14] = {.name = "upsert_workflow_search_attributes_command_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_UpsertWorkflowSearchAttributesCommandAttributes},
     [15] = {.name = "protocol_message_command_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_ProtocolMessageCommandAttributes},
     [17] = {.name = "modify_workflow_properties_command_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_ModifyWorkflowPropertiesCommandAttributes},
-    [18] = {.name = "schedule_nexus_operation_command_attributes", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "Nexus"},
-    [19] = {.name = "request_cancel_nexus_operation_command_attributes", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "Nexus"},
+    [18] = {.name = "schedule_nexus_operation_command_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_ScheduleNexusOperationCommandAttributes},
+    [19] = {.name = "request_cancel_nexus_operation_command_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_RequestCancelNexusOperationCommandAttributes},
     [301] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
     [302] = {.name = "event_group_markers", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &sdk_EventGroupMarker, .is_repeated = true},
 };
@@ -423,6 +452,11 @@ static const raftoral_field_rule command_RequestCancelExternalWorkflowExecutionC
 };
 static const raftoral_message_type command_RequestCancelExternalWorkflowExecutionCommandAttributes = {"temporal.api.command.v1.RequestCancelExternalWorkflowExecutionCommandAttributes", command_RequestCancelExternalWorkflowExecutionCommandAttributes_fields, 7};
 
+static const raftoral_field_rule command_RequestCancelNexusOperationCommandAttributes_fields[2] = {
+    [1] = {.name = "scheduled_event_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type command_RequestCancelNexusOperationCommandAttributes = {"temporal.api.command.v1.RequestCancelNexusOperationCommandAttributes", command_RequestCancelNexusOperationCommandAttributes_fields, 2};
+
 static const raftoral_field_rule command_ScheduleActivityTaskCommandAttributes_fields[16] = {
     [1] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "activity_type", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_ActivityType},
@@ -440,6 +474,24 @@ static const raftoral_field_rule command_ScheduleActivityTaskCommandAttributes_f
     [15] = {.name = "session_options", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "routing by worker sessions"},
 };
 static const raftoral_message_type command_ScheduleActivityTaskCommandAttributes = {"temporal.api.command.v1.ScheduleActivityTaskCommandAttributes", command_ScheduleActivityTaskCommandAttributes_fields, 16};
+
+static const raftoral_field_rule command_ScheduleNexusOperationCommandAttributes_fields[9] = {
+    [1] = {.name = "endpoint", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "service", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "operation", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload},
+    [5] = {.name = "schedule_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [6] = {.name = "nexus_header", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &command_ScheduleNexusOperationCommandAttributes_NexusHeaderEntry, .is_repeated = true},
+    [7] = {.name = "schedule_to_start_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [8] = {.name = "start_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+};
+static const raftoral_message_type command_ScheduleNexusOperationCommandAttributes = {"temporal.api.command.v1.ScheduleNexusOperationCommandAttributes", command_ScheduleNexusOperationCommandAttributes_fields, 9};
+
+static const raftoral_field_rule command_ScheduleNexusOperationCommandAttributes_NexusHeaderEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type command_ScheduleNexusOperationCommandAttributes_NexusHeaderEntry = {"temporal.api.command.v1.ScheduleNexusOperationCommandAttributes.NexusHeaderEntry", command_ScheduleNexusOperationCommandAttributes_NexusHeaderEntry_fields, 3};
 
 static const raftoral_field_rule command_SignalExternalWorkflowExecutionCommandAttributes_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -490,6 +542,26 @@ static const raftoral_field_rule common_ActivityType_fields[2] = {
     [1] = {.name = "name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type common_ActivityType = {"temporal.api.common.v1.ActivityType", common_ActivityType_fields, 2};
+
+static const raftoral_field_rule common_Callback_fields[101] = {
+    [2] = {.name = "nexus", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Callback_Nexus},
+    [3] = {.name = "internal", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "callbacks of this kind"},
+    [4] = {.name = "nexus_handler", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "callbacks of this kind"},
+    [100] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
+};
+static const raftoral_message_type common_Callback = {"temporal.api.common.v1.Callback", common_Callback_fields, 101};
+
+static const raftoral_field_rule common_Callback_Nexus_fields[3] = {
+    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Callback_Nexus_HeaderEntry, .is_repeated = true},
+};
+static const raftoral_message_type common_Callback_Nexus = {"temporal.api.common.v1.Callback.Nexus", common_Callback_Nexus_fields, 3};
+
+static const raftoral_field_rule common_Callback_Nexus_HeaderEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type common_Callback_Nexus_HeaderEntry = {"temporal.api.common.v1.Callback.Nexus.HeaderEntry", common_Callback_Nexus_HeaderEntry_fields, 3};
 
 static const raftoral_field_rule common_Execution_fields[4] = {
     [1] = {.name = "type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -856,6 +928,103 @@ static const raftoral_field_rule namespace_UpdateNamespaceInfo_DataEntry_fields[
 };
 static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry = {"temporal.api.namespace.v1.UpdateNamespaceInfo.DataEntry", namespace_UpdateNamespaceInfo_DataEntry_fields, 3};
 
+static const raftoral_field_rule nexus_CancelOperationResponse_fields[1] = {
+    {0},
+};
+static const raftoral_message_type nexus_CancelOperationResponse = {"temporal.api.nexus.v1.CancelOperationResponse", nexus_CancelOperationResponse_fields, 1};
+
+static const raftoral_field_rule nexus_EndpointSpec_fields[4] = {
+    [1] = {.name = "name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "description", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload},
+    [3] = {.name = "target", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_EndpointTarget},
+};
+static const raftoral_message_type nexus_EndpointSpec = {"temporal.api.nexus.v1.EndpointSpec", nexus_EndpointSpec_fields, 4};
+
+static const raftoral_field_rule nexus_EndpointTarget_fields[3] = {
+    [1] = {.name = "worker", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_EndpointTarget_Worker},
+    [2] = {.name = "external", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_EndpointTarget_External},
+};
+static const raftoral_message_type nexus_EndpointTarget = {"temporal.api.nexus.v1.EndpointTarget", nexus_EndpointTarget_fields, 3};
+
+static const raftoral_field_rule nexus_EndpointTarget_External_fields[2] = {
+    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type nexus_EndpointTarget_External = {"temporal.api.nexus.v1.EndpointTarget.External", nexus_EndpointTarget_External_fields, 2};
+
+static const raftoral_field_rule nexus_EndpointTarget_Worker_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type nexus_EndpointTarget_Worker = {"temporal.api.nexus.v1.EndpointTarget.Worker", nexus_EndpointTarget_Worker_fields, 3};
+
+static const raftoral_field_rule nexus_Failure_fields[6] = {
+    [1] = {.name = "message", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [2] = {.name = "metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_Failure_MetadataEntry, .is_repeated = true},
+    [3] = {.name = "details", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "stack_trace", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [5] = {.name = "cause", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_Failure},
+};
+static const raftoral_message_type nexus_Failure = {"temporal.api.nexus.v1.Failure", nexus_Failure_fields, 6};
+
+static const raftoral_field_rule nexus_Failure_MetadataEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type nexus_Failure_MetadataEntry = {"temporal.api.nexus.v1.Failure.MetadataEntry", nexus_Failure_MetadataEntry_fields, 3};
+
+static const raftoral_field_rule nexus_HandlerError_fields[4] = {
+    [1] = {.name = "error_type", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "failure", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_Failure},
+    [3] = {.name = "retry_behavior", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type nexus_HandlerError = {"temporal.api.nexus.v1.HandlerError", nexus_HandlerError_fields, 4};
+
+static const raftoral_field_rule nexus_Link_fields[3] = {
+    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 4000},
+    [2] = {.name = "type", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type nexus_Link = {"temporal.api.nexus.v1.Link", nexus_Link_fields, 3};
+
+static const raftoral_field_rule nexus_PropagatedSerializationContext_fields[4] = {
+    [1] = {.name = "endpoint", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "service", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "operation", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type nexus_PropagatedSerializationContext = {"temporal.api.nexus.v1.PropagatedSerializationContext", nexus_PropagatedSerializationContext_fields, 4};
+
+static const raftoral_field_rule nexus_Response_fields[3] = {
+    [1] = {.name = "start_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_StartOperationResponse},
+    [2] = {.name = "cancel_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_CancelOperationResponse},
+};
+static const raftoral_message_type nexus_Response = {"temporal.api.nexus.v1.Response", nexus_Response_fields, 3};
+
+static const raftoral_field_rule nexus_StartOperationResponse_fields[5] = {
+    [1] = {.name = "sync_success", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_StartOperationResponse_Sync},
+    [2] = {.name = "async_success", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_StartOperationResponse_Async},
+    [3] = {.name = "operation_error", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_UnsuccessfulOperationError},
+    [4] = {.name = "failure", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &failure_Failure},
+};
+static const raftoral_message_type nexus_StartOperationResponse = {"temporal.api.nexus.v1.StartOperationResponse", nexus_StartOperationResponse_fields, 5};
+
+static const raftoral_field_rule nexus_StartOperationResponse_Async_fields[4] = {
+    [1] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+    [2] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &nexus_Link, .is_repeated = true, .count_max = 10},
+    [3] = {.name = "operation_token", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type nexus_StartOperationResponse_Async = {"temporal.api.nexus.v1.StartOperationResponse.Async", nexus_StartOperationResponse_Async_fields, 4};
+
+static const raftoral_field_rule nexus_StartOperationResponse_Sync_fields[3] = {
+    [1] = {.name = "payload", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload},
+    [2] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &nexus_Link, .is_repeated = true, .count_max = 10},
+};
+static const raftoral_message_type nexus_StartOperationResponse_Sync = {"temporal.api.nexus.v1.StartOperationResponse.Sync", nexus_StartOperationResponse_Sync_fields, 3};
+
+static const raftoral_field_rule nexus_UnsuccessfulOperationError_fields[3] = {
+    [1] = {.name = "operation_state", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "failure", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_Failure},
+};
+static const raftoral_message_type nexus_UnsuccessfulOperationError = {"temporal.api.nexus.v1.UnsuccessfulOperationError", nexus_UnsuccessfulOperationError_fields, 3};
+
 static const raftoral_field_rule operatorservice_AddSearchAttributesRequest_fields[3] = {
     [1] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &operatorservice_AddSearchAttributesRequest_SearchAttributesEntry, .is_repeated = true, .count_max = 1000},
     [2] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -868,6 +1037,11 @@ static const raftoral_field_rule operatorservice_AddSearchAttributesRequest_Sear
 };
 static const raftoral_message_type operatorservice_AddSearchAttributesRequest_SearchAttributesEntry = {"temporal.api.operatorservice.v1.AddSearchAttributesRequest.SearchAttributesEntry", operatorservice_AddSearchAttributesRequest_SearchAttributesEntry_fields, 3};
 
+static const raftoral_field_rule operatorservice_CreateNexusEndpointRequest_fields[2] = {
+    [1] = {.name = "spec", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_EndpointSpec},
+};
+static const raftoral_message_type operatorservice_CreateNexusEndpointRequest = {"temporal.api.operatorservice.v1.CreateNexusEndpointRequest", operatorservice_CreateNexusEndpointRequest_fields, 2};
+
 static const raftoral_field_rule operatorservice_DeleteNamespaceRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "namespace_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -875,11 +1049,29 @@ static const raftoral_field_rule operatorservice_DeleteNamespaceRequest_fields[4
 };
 static const raftoral_message_type operatorservice_DeleteNamespaceRequest = {"temporal.api.operatorservice.v1.DeleteNamespaceRequest", operatorservice_DeleteNamespaceRequest_fields, 4};
 
+static const raftoral_field_rule operatorservice_DeleteNexusEndpointRequest_fields[3] = {
+    [1] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type operatorservice_DeleteNexusEndpointRequest = {"temporal.api.operatorservice.v1.DeleteNexusEndpointRequest", operatorservice_DeleteNexusEndpointRequest_fields, 3};
+
+static const raftoral_field_rule operatorservice_GetNexusEndpointRequest_fields[2] = {
+    [1] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type operatorservice_GetNexusEndpointRequest = {"temporal.api.operatorservice.v1.GetNexusEndpointRequest", operatorservice_GetNexusEndpointRequest_fields, 2};
+
 static const raftoral_field_rule operatorservice_ListClustersRequest_fields[3] = {
     [1] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [2] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
 };
 static const raftoral_message_type operatorservice_ListClustersRequest = {"temporal.api.operatorservice.v1.ListClustersRequest", operatorservice_ListClustersRequest_fields, 3};
+
+static const raftoral_field_rule operatorservice_ListNexusEndpointsRequest_fields[4] = {
+    [1] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [3] = {.name = "name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type operatorservice_ListNexusEndpointsRequest = {"temporal.api.operatorservice.v1.ListNexusEndpointsRequest", operatorservice_ListNexusEndpointsRequest_fields, 4};
 
 static const raftoral_field_rule operatorservice_ListSearchAttributesRequest_fields[2] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -891,6 +1083,13 @@ static const raftoral_field_rule operatorservice_RemoveSearchAttributesRequest_f
     [2] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type operatorservice_RemoveSearchAttributesRequest = {"temporal.api.operatorservice.v1.RemoveSearchAttributesRequest", operatorservice_RemoveSearchAttributesRequest_fields, 3};
+
+static const raftoral_field_rule operatorservice_UpdateNexusEndpointRequest_fields[4] = {
+    [1] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "spec", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_EndpointSpec},
+};
+static const raftoral_message_type operatorservice_UpdateNexusEndpointRequest = {"temporal.api.operatorservice.v1.UpdateNexusEndpointRequest", operatorservice_UpdateNexusEndpointRequest_fields, 4};
 
 static const raftoral_field_rule protocol_Message_fields[6] = {
     [1] = {.name = "id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1163,9 +1362,9 @@ static const raftoral_field_rule update_Request_fields[7] = {
     [1] = {.name = "meta", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &update_Meta},
     [2] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &update_Input},
     [3] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [4] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "completion callbacks"},
+    [4] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of updates"},
     [5] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
-    [6] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "Nexus"},
+    [6] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "callbacks of updates"},
 };
 static const raftoral_message_type update_Request = {"temporal.api.update.v1.Request", update_Request_fields, 7};
 
@@ -1602,6 +1801,19 @@ static const raftoral_field_rule workflowservice_PollActivityTaskQueueRequest_fi
 };
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest = {"temporal.api.workflowservice.v1.PollActivityTaskQueueRequest", workflowservice_PollActivityTaskQueueRequest_fields, 14};
 
+static const raftoral_field_rule workflowservice_PollNexusTaskQueueRequest_fields[11] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
+    [4] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkerVersionCapabilities},
+    [6] = {.name = "deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
+    [7] = {.name = "worker_heartbeat", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &worker_WorkerHeartbeat, .is_repeated = true},
+    [8] = {.name = "worker_instance_key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [9] = {.name = "poller_group_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [10] = {.name = "poller_pool_info", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_PollerPoolInfo},
+};
+static const raftoral_message_type workflowservice_PollNexusTaskQueueRequest = {"temporal.api.workflowservice.v1.PollNexusTaskQueueRequest", workflowservice_PollNexusTaskQueueRequest_fields, 11};
+
 static const raftoral_field_rule workflowservice_PollWorkflowExecutionUpdateRequest_fields[5] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "update_ref", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &update_UpdateRef},
@@ -1823,6 +2035,25 @@ static const raftoral_field_rule workflowservice_RespondActivityTaskFailedReques
 };
 static const raftoral_message_type workflowservice_RespondActivityTaskFailedRequest = {"temporal.api.workflowservice.v1.RespondActivityTaskFailedRequest", workflowservice_RespondActivityTaskFailedRequest_fields, 11};
 
+static const raftoral_field_rule workflowservice_RespondNexusTaskCompletedRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "task_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "response", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_Response},
+    [5] = {.name = "poller_group_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_RespondNexusTaskCompletedRequest = {"temporal.api.workflowservice.v1.RespondNexusTaskCompletedRequest", workflowservice_RespondNexusTaskCompletedRequest_fields, 6};
+
+static const raftoral_field_rule workflowservice_RespondNexusTaskFailedRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "task_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "error", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &nexus_HandlerError},
+    [5] = {.name = "failure", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &failure_Failure},
+    [6] = {.name = "poller_group_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_RespondNexusTaskFailedRequest = {"temporal.api.workflowservice.v1.RespondNexusTaskFailedRequest", workflowservice_RespondNexusTaskFailedRequest_fields, 7};
+
 static const raftoral_field_rule workflowservice_RespondQueryTaskCompletedRequest_fields[10] = {
     [1] = {.name = "task_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
     [2] = {.name = "completed_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -1998,7 +2229,7 @@ static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_f
     [18] = {.name = "continued_failure", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "results of earlier runs that a client supplies"},
     [19] = {.name = "last_completion_result", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "results of earlier runs that a client supplies"},
     [20] = {.name = "workflow_start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
-    [21] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "completion callbacks"},
+    [21] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Callback, .is_repeated = true},
     [22] = {.name = "workflow_id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [23] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
     [24] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
@@ -2007,7 +2238,7 @@ static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_f
     [27] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
     [28] = {.name = "eager_worker_deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
     [29] = {.name = "time_skipping_config", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time skipping"},
-    [30] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "Nexus"},
+    [30] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &nexus_PropagatedSerializationContext},
     [31] = {.name = "time_skipping_state_propagation", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time skipping"},
     [32] = {.name = "eager_worker_control_task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [33] = {.name = "eager_worker_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_StartWorkflowExecutionRequest_Capabilities},
@@ -2175,21 +2406,21 @@ const raftoral_message_type *const raftoral_protocol_bodies[] = {
 static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/AddOrUpdateRemoteCluster", NULL, "replication between clusters"},
     {"/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes", &operatorservice_AddSearchAttributesRequest, NULL},
-    {"/temporal.api.operatorservice.v1.OperatorService/CreateNexusEndpoint", NULL, "Nexus"},
+    {"/temporal.api.operatorservice.v1.OperatorService/CreateNexusEndpoint", &operatorservice_CreateNexusEndpointRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace", &operatorservice_DeleteNamespaceRequest, NULL},
-    {"/temporal.api.operatorservice.v1.OperatorService/DeleteNexusEndpoint", NULL, "Nexus"},
+    {"/temporal.api.operatorservice.v1.OperatorService/DeleteNexusEndpoint", &operatorservice_DeleteNexusEndpointRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/DescribeNamespaceRestore", NULL, "restoring of deleted namespaces"},
-    {"/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint", NULL, "Nexus"},
+    {"/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint", &operatorservice_GetNexusEndpointRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/ListClusters", &operatorservice_ListClustersRequest, NULL},
-    {"/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints", NULL, "Nexus"},
+    {"/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints", &operatorservice_ListNexusEndpointsRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes", &operatorservice_ListSearchAttributesRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/RemoveRemoteCluster", NULL, "replication between clusters"},
     {"/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes", &operatorservice_RemoveSearchAttributesRequest, NULL},
     {"/temporal.api.operatorservice.v1.OperatorService/RestoreNamespace", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/SoftDeleteNamespace", NULL, "restoring of deleted namespaces"},
-    {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", NULL, "Nexus"},
+    {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", &operatorservice_UpdateNexusEndpointRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountSchedules", &workflowservice_CountSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkers", &workflowservice_CountWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions", &workflowservice_CountWorkflowExecutionsRequest, NULL},
@@ -2198,7 +2429,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", &workflowservice_DeleteScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", NULL, "worker versioning"},
@@ -2209,7 +2440,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", &workflowservice_DescribeBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule", &workflowservice_DescribeScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue", &workflowservice_DescribeTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorker", &workflowservice_DescribeWorkerRequest, NULL},
@@ -2235,7 +2466,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", &workflowservice_ListScheduleMatchingTimesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", &workflowservice_ListSchedulesRequest, NULL},
@@ -2250,8 +2481,8 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", &workflowservice_PauseWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityTaskQueue", &workflowservice_PollActivityTaskQueueRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue", &workflowservice_PollNexusTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionTimeSkipping", NULL, "time skipping"},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionUpdate", &workflowservice_PollWorkflowExecutionUpdateRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowTaskQueue", &workflowservice_PollWorkflowTaskQueueRequest, NULL},
@@ -2261,7 +2492,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat", &workflowservice_RecordWorkerHeartbeatRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace", &workflowservice_RegisterNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution", &workflowservice_RequestCancelWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ResetActivity", &workflowservice_ResetActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ResetActivityExecution", &workflowservice_ResetActivityExecutionRequest, NULL},
@@ -2273,8 +2504,8 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskCompletedById", &workflowservice_RespondActivityTaskCompletedByIdRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskFailed", &workflowservice_RespondActivityTaskFailedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondActivityTaskFailedById", &workflowservice_RespondActivityTaskFailedByIdRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskCompleted", NULL, "Nexus"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskFailed", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskCompleted", &workflowservice_RespondNexusTaskCompletedRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskFailed", &workflowservice_RespondNexusTaskFailedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted", &workflowservice_RespondQueryTaskCompletedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskCompleted", &workflowservice_RespondWorkflowTaskCompletedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskFailed", &workflowservice_RespondWorkflowTaskFailedRequest, NULL},
@@ -2288,11 +2519,11 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", &workflowservice_SignalWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution", NULL, "activities without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation", &workflowservice_StartBatchOperationRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution", &workflowservice_StartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation", &workflowservice_StopBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution", NULL, "activities without a workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", NULL, "Nexus"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution", &workflowservice_TerminateWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TriggerWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity", &workflowservice_UnpauseActivityRequest, NULL},

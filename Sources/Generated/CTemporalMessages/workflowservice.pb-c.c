@@ -16968,7 +16968,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[71] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[74] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -17001,6 +17001,9 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "ScanWorkflowExecutions", &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor },
   { "GetSearchAttributes", &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor, &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor },
   { "CountWorkflowExecutions", &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor },
+  { "PollNexusTaskQueue", &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor, &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor },
+  { "RespondNexusTaskCompleted", &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor },
+  { "RespondNexusTaskFailed", &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor, &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor },
   { "RespondQueryTaskCompleted", &temporal__api__workflowservice__v1__respond_query_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_query_task_completed_response__descriptor },
   { "ResetStickyTaskQueue", &temporal__api__workflowservice__v1__reset_sticky_task_queue_request__descriptor, &temporal__api__workflowservice__v1__reset_sticky_task_queue_response__descriptor },
   { "ShutdownWorker", &temporal__api__workflowservice__v1__shutdown_worker_request__descriptor, &temporal__api__workflowservice__v1__shutdown_worker_response__descriptor },
@@ -17043,77 +17046,80 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  66,        /* CountSchedules */
-  54,        /* CountWorkers */
+  69,        /* CountSchedules */
+  57,        /* CountWorkers */
   30,        /* CountWorkflowExecutions */
-  59,        /* CreateSchedule */
-  64,        /* DeleteSchedule */
-  70,        /* DeleteWorkflowExecution */
-  69,        /* DeprecateNamespace */
-  47,        /* DescribeBatchOperation */
+  62,        /* CreateSchedule */
+  67,        /* DeleteSchedule */
+  73,        /* DeleteWorkflowExecution */
+  72,        /* DeprecateNamespace */
+  50,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
-  60,        /* DescribeSchedule */
-  39,        /* DescribeTaskQueue */
-  36,        /* DescribeWorker */
-  38,        /* DescribeWorkflowExecution */
-  42,        /* ExecuteMultiOperation */
+  63,        /* DescribeSchedule */
+  42,        /* DescribeTaskQueue */
+  39,        /* DescribeWorker */
+  41,        /* DescribeWorkflowExecution */
+  45,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
   29,        /* GetSearchAttributes */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
-  48,        /* ListBatchOperations */
+  51,        /* ListBatchOperations */
   27,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
   26,        /* ListOpenWorkflowExecutions */
-  63,        /* ListScheduleMatchingTimes */
-  65,        /* ListSchedules */
-  44,        /* ListTaskQueuePartitions */
-  35,        /* ListWorkers */
+  66,        /* ListScheduleMatchingTimes */
+  68,        /* ListSchedules */
+  47,        /* ListTaskQueuePartitions */
+  38,        /* ListWorkers */
   25,        /* ListWorkflowExecutions */
-  62,        /* PatchSchedule */
-  55,        /* PauseActivity */
-  50,        /* PauseActivityExecution */
+  65,        /* PatchSchedule */
+  58,        /* PauseActivity */
+  53,        /* PauseActivityExecution */
   23,        /* PauseWorkflowExecution */
   11,        /* PollActivityTaskQueue */
-  41,        /* PollWorkflowExecutionUpdate */
+  31,        /* PollNexusTaskQueue */
+  44,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  37,        /* QueryWorkflow */
+  40,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
-  34,        /* RecordWorkerHeartbeat */
-  67,        /* RegisterNamespace */
+  37,        /* RecordWorkerHeartbeat */
+  70,        /* RegisterNamespace */
   20,        /* RequestCancelWorkflowExecution */
-  57,        /* ResetActivity */
-  52,        /* ResetActivityExecution */
-  32,        /* ResetStickyTaskQueue */
-  49,        /* ResetWorkflowExecution */
+  60,        /* ResetActivity */
+  55,        /* ResetActivityExecution */
+  35,        /* ResetStickyTaskQueue */
+  52,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
   15,        /* RespondActivityTaskCompletedById */
   16,        /* RespondActivityTaskFailed */
   17,        /* RespondActivityTaskFailedById */
-  31,        /* RespondQueryTaskCompleted */
+  32,        /* RespondNexusTaskCompleted */
+  33,        /* RespondNexusTaskFailed */
+  34,        /* RespondQueryTaskCompleted */
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
   28,        /* ScanWorkflowExecutions */
-  33,        /* ShutdownWorker */
+  36,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
-  45,        /* StartBatchOperation */
+  48,        /* StartBatchOperation */
   4,        /* StartWorkflowExecution */
-  46,        /* StopBatchOperation */
+  49,        /* StopBatchOperation */
   22,        /* TerminateWorkflowExecution */
-  56,        /* UnpauseActivity */
-  51,        /* UnpauseActivityExecution */
+  59,        /* UnpauseActivity */
+  54,        /* UnpauseActivityExecution */
   24,        /* UnpauseWorkflowExecution */
-  53,        /* UpdateActivityExecutionOptions */
-  58,        /* UpdateActivityOptions */
-  68,        /* UpdateNamespace */
-  61,        /* UpdateSchedule */
-  43,        /* UpdateTaskQueueConfig */
-  40         /* UpdateWorkflowExecution */
+  56,        /* UpdateActivityExecutionOptions */
+  61,        /* UpdateActivityOptions */
+  71,        /* UpdateNamespace */
+  64,        /* UpdateSchedule */
+  46,        /* UpdateTaskQueueConfig */
+  43         /* UpdateWorkflowExecution */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -17122,7 +17128,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  71,
+  74,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -17374,13 +17380,37 @@ void temporal__api__workflowservice__v1__workflow_service__count_workflow_execut
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__poll_nexus_task_queue(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,
+                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_completed(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse_Closure closure,
+                                                                                        void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_failed(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse_Closure closure,
+                                                                                     void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__respond_query_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
                                                                                         Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse_Closure closure,
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
@@ -17388,7 +17418,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_que
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
@@ -17396,7 +17426,7 @@ void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
@@ -17404,7 +17434,7 @@ void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbe
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
                                                                         const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
@@ -17412,7 +17442,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_workers(Protobuf
                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
@@ -17420,7 +17450,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -17428,7 +17458,7 @@ void temporal__api__workflowservice__v1__workflow_service__query_workflow(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -17436,7 +17466,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -17444,7 +17474,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -17452,7 +17482,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -17460,7 +17490,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -17468,7 +17498,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_task_queue_config(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
@@ -17476,7 +17506,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_task_queue_con
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_task_queue_partitions(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
@@ -17484,7 +17514,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_task_queue_parti
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__start_batch_operation(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
@@ -17492,7 +17522,7 @@ void temporal__api__workflowservice__v1__workflow_service__start_batch_operation
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(ProtobufCService *service,
                                                                                 const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
@@ -17500,7 +17530,7 @@ void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(
                                                                                 void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_batch_operation(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
@@ -17508,7 +17538,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_batch_operat
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_batch_operations(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
@@ -17516,7 +17546,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_batch_operations
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -17524,7 +17554,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -17532,7 +17562,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -17540,7 +17570,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -17548,7 +17578,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -17556,7 +17586,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -17564,7 +17594,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -17572,7 +17602,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -17580,7 +17610,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -17588,7 +17618,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -17596,7 +17626,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
@@ -17604,7 +17634,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
                                                                              const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
@@ -17612,7 +17642,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_schedule(Pro
                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
@@ -17620,7 +17650,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
@@ -17628,7 +17658,7 @@ void temporal__api__workflowservice__v1__workflow_service__patch_schedule(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
@@ -17636,7 +17666,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedule_matchin
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
@@ -17644,7 +17674,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
@@ -17652,7 +17682,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedules(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
@@ -17660,7 +17690,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_schedules(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -17668,7 +17698,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -17676,7 +17706,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -17684,7 +17714,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -17692,7 +17722,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

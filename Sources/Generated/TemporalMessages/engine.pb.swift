@@ -122,6 +122,14 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case unpause(ExecutionCommand.Unpause)
     /// Likewise.
+    case putEndpoint(ExecutionCommand.PutEndpoint)
+    /// Likewise.
+    case deleteEndpoint(ExecutionCommand.DeleteEndpoint)
+    /// Likewise.
+    case endNexusAttempt(ExecutionCommand.EndNexusAttempt)
+    /// Likewise.
+    case completeOperation(ExecutionCommand.CompleteOperation)
+    /// Likewise.
     case configureQueue(ExecutionCommand.ConfigureQueue)
     /// Likewise.
     case admit(ExecutionCommand.Admit)
@@ -191,6 +199,10 @@ extension ExecutionCommand: ProtobufMessage {
         case 37: self = .timeZone(try FieldReader.present(raw.pointee.time_zone, "raftoral.engine.ExecutionCommand.time_zone"))
         case 95: self = .pause(try FieldReader.present(raw.pointee.pause, "raftoral.engine.ExecutionCommand.pause"))
         case 96: self = .unpause(try FieldReader.present(raw.pointee.unpause, "raftoral.engine.ExecutionCommand.unpause"))
+        case 80: self = .putEndpoint(try FieldReader.present(raw.pointee.put_endpoint, "raftoral.engine.ExecutionCommand.put_endpoint"))
+        case 81: self = .deleteEndpoint(try FieldReader.present(raw.pointee.delete_endpoint, "raftoral.engine.ExecutionCommand.delete_endpoint"))
+        case 82: self = .endNexusAttempt(try FieldReader.present(raw.pointee.end_nexus_attempt, "raftoral.engine.ExecutionCommand.end_nexus_attempt"))
+        case 83: self = .completeOperation(try FieldReader.present(raw.pointee.complete_operation, "raftoral.engine.ExecutionCommand.complete_operation"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
         case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
@@ -321,6 +333,18 @@ extension ExecutionCommand: ProtobufMessage {
         case .unpause(let value):
             raw.pointee.command_case.rawValue = 96
             raw.pointee.unpause = writer.present(value)
+        case .putEndpoint(let value):
+            raw.pointee.command_case.rawValue = 80
+            raw.pointee.put_endpoint = writer.present(value)
+        case .deleteEndpoint(let value):
+            raw.pointee.command_case.rawValue = 81
+            raw.pointee.delete_endpoint = writer.present(value)
+        case .endNexusAttempt(let value):
+            raw.pointee.command_case.rawValue = 82
+            raw.pointee.end_nexus_attempt = writer.present(value)
+        case .completeOperation(let value):
+            raw.pointee.command_case.rawValue = 83
+            raw.pointee.complete_operation = writer.present(value)
         case .configureQueue(let value):
             raw.pointee.command_case.rawValue = 40
             raw.pointee.configure_queue = writer.present(value)
@@ -2390,12 +2414,16 @@ public struct ExecutionState: ComparedByEncoding {
     public var trouble: Trouble?
     /// The last ones; the run is paused unless the very last is over.
     public var pauses: [WorkflowPause]
+    /// The open Nexus operations that it has called.
+    public var operations: [PendingOperation]
+    /// Each keeps its place.
+    public var callbacks: [PendingCallback]
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2443,6 +2471,8 @@ public struct ExecutionState: ComparedByEncoding {
         self.slot = slot
         self.trouble = trouble
         self.pauses = pauses
+        self.operations = operations
+        self.callbacks = callbacks
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
     }
@@ -2510,6 +2540,8 @@ extension ExecutionState: ProtobufMessage {
             slot: try FieldReader.message(raw.pointee.slot),
             trouble: try FieldReader.message(raw.pointee.trouble),
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
+            operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
+            callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
@@ -2574,6 +2606,10 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.trouble = writer.message(self.trouble)
         raw.pointee.n_pauses = self.pauses.count
         raw.pointee.pauses = writer.list(self.pauses) { element in writer.present(element) }
+        raw.pointee.n_operations = self.operations.count
+        raw.pointee.operations = writer.list(self.operations) { element in writer.present(element) }
+        raw.pointee.n_callbacks = self.callbacks.count
+        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
         raw.pointee.transition_count = self.transitionCount
         raw.pointee.build_place = self.buildPlace
     }
@@ -2921,6 +2957,7 @@ extension OutgoingMessage {
         case cancel(Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes)
         case childEnd(ChildEnd)
         case parentClosed(ParentClosed)
+        case completion(OperationCompletion)
     }
 }
 
@@ -2961,6 +2998,7 @@ extension OutgoingMessage.Content {
         case 6: .cancel(try FieldReader.present(raw.pointee.cancel, "raftoral.engine.OutgoingMessage.cancel"))
         case 7: .childEnd(try FieldReader.present(raw.pointee.child_end, "raftoral.engine.OutgoingMessage.child_end"))
         case 8: .parentClosed(try FieldReader.present(raw.pointee.parent_closed, "raftoral.engine.OutgoingMessage.parent_closed"))
+        case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
         default: nil
         }
     }
@@ -2982,6 +3020,9 @@ extension OutgoingMessage.Content {
         case .parentClosed(let value):
             raw.pointee.content_case.rawValue = 8
             raw.pointee.parent_closed = writer.present(value)
+        case .completion(let value):
+            raw.pointee.content_case.rawValue = 80
+            raw.pointee.completion = writer.present(value)
         }
     }
 }

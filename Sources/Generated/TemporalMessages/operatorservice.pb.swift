@@ -753,6 +753,11 @@ public enum TemporalOperatorServicePath {
     public static let addSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/AddSearchAttributes"
     public static let removeSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/RemoveSearchAttributes"
     public static let listSearchAttributes = "/temporal.api.operatorservice.v1.OperatorService/ListSearchAttributes"
+    public static let getNexusEndpoint = "/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint"
+    public static let listNexusEndpoints = "/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints"
+    public static let createNexusEndpoint = "/temporal.api.operatorservice.v1.OperatorService/CreateNexusEndpoint"
+    public static let updateNexusEndpoint = "/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint"
+    public static let deleteNexusEndpoint = "/temporal.api.operatorservice.v1.OperatorService/DeleteNexusEndpoint"
 }
 
 extension Temporal.ListClustersRequest: MethodRequest {
@@ -782,4 +787,29 @@ extension Temporal.ListSearchAttributesRequest: MethodRequest {
     package typealias Answer = Temporal.ListSearchAttributesResponse
     package static var methodPath: String { TemporalOperatorServicePath.listSearchAttributes }
     package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.GetNexusEndpointRequest: MethodRequest {
+    package typealias Answer = Temporal.GetNexusEndpointResponse
+    package static var methodPath: String { TemporalOperatorServicePath.getNexusEndpoint }
+}
+
+extension Temporal.ListNexusEndpointsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListNexusEndpointsResponse
+    package static var methodPath: String { TemporalOperatorServicePath.listNexusEndpoints }
+}
+
+extension Temporal.CreateNexusEndpointRequest: MethodRequest {
+    package typealias Answer = Temporal.CreateNexusEndpointResponse
+    package static var methodPath: String { TemporalOperatorServicePath.createNexusEndpoint }
+}
+
+extension Temporal.UpdateNexusEndpointRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateNexusEndpointResponse
+    package static var methodPath: String { TemporalOperatorServicePath.updateNexusEndpoint }
+}
+
+extension Temporal.DeleteNexusEndpointRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteNexusEndpointResponse
+    package static var methodPath: String { TemporalOperatorServicePath.deleteNexusEndpoint }
 }

@@ -6491,6 +6491,9 @@ public enum TemporalWorkflowServicePath {
     public static let scanWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions"
     public static let getSearchAttributes = "/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes"
     public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
+    public static let pollNexusTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue"
+    public static let respondNexusTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskCompleted"
+    public static let respondNexusTaskFailed = "/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskFailed"
     public static let respondQueryTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondQueryTaskCompleted"
     public static let resetStickyTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/ResetStickyTaskQueue"
     public static let shutdownWorker = "/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker"
@@ -6712,6 +6715,24 @@ extension Temporal.GetSearchAttributesRequest: MethodRequest {
 extension Temporal.CountWorkflowExecutionsRequest: MethodRequest {
     package typealias Answer = Temporal.CountWorkflowExecutionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.countWorkflowExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.PollNexusTaskQueueRequest: MethodRequest {
+    package typealias Answer = Temporal.PollNexusTaskQueueResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.pollNexusTaskQueue }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.RespondNexusTaskCompletedRequest: MethodRequest {
+    package typealias Answer = Temporal.RespondNexusTaskCompletedResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.respondNexusTaskCompleted }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.RespondNexusTaskFailedRequest: MethodRequest {
+    package typealias Answer = Temporal.RespondNexusTaskFailedResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.respondNexusTaskFailed }
     package var requestedNamespace: String { namespace }
 }
 

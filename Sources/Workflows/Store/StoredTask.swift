@@ -215,7 +215,9 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
-        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit else { return [] }
+        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit || !state.operations.isEmpty else {
+            return []
+        }
         var rows = ([waitingWorkflowTask, waitingAdmission] + activities.map(waitingTask)).compactMap {
             $0.map(TaskRow.init)
         }
@@ -234,6 +236,7 @@ extension Execution {
         }
         if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }
         for activity in activities { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }
+        if !state.operations.isEmpty { rows += nexusRows.map(\.taskRow) }
         return rows
     }
 }

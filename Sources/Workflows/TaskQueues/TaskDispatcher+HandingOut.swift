@@ -159,6 +159,7 @@ extension TaskDispatcher {
             keys = workflowTask(
                 of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
         case .advance(let advance): keys = workflowTask(of: engine.run(advance.run))
+        case .endNexusAttempt(let end): keys = workflowTask(of: engine.run(end.run))
         case .completeWorkflowTask(let completion):
             keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
                 TaskQueueKey(namespace, name: $0, kind: .activity)

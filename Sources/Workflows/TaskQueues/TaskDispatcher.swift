@@ -121,7 +121,7 @@ final class TaskDispatcher {
                     poller.timer?.cancel()
                     poller.call.fail(.notFound, "the namespace has been deleted")
                 }
-            case .updateRejected, .updateAborted, .queryAnnounced: continue
+            case .updateRejected, .updateAborted, .queryAnnounced, .nexusChanged: continue
             }
         }
     }
@@ -234,7 +234,7 @@ final class TaskDispatcher {
     }
 
     /// An empty answer comes before the caller gives up, and after a minute at most.
-    private func pollTime(of call: any ServiceCall) -> Nanoseconds {
+    func pollTime(of call: any ServiceCall) -> Nanoseconds {
         let longest = Nanoseconds.milliseconds(node.limits.node.pollMilliseconds)
         guard let deadline = call.deadline else { return longest }
         let left = deadline - min(deadline, now)

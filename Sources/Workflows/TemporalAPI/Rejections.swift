@@ -21,6 +21,8 @@ extension ExecutionRejection {
                 GRPCStatus(.alreadyExists, "Namespace \"\(name)\" already exists"),
                 StatusDetails("temporal.api.errordetails.v1.NamespaceAlreadyExistsFailure", [])
             )
+        case .endpointExists(let name):
+            (GRPCStatus(.alreadyExists, "a Nexus endpoint has the name '\(name)' already: choose another one"), nil)
         case .namespaceDeprecated(let name):
             (
                 GRPCStatus(

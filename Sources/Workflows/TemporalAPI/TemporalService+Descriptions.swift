@@ -69,7 +69,9 @@ extension Execution {
                 resetRunID: state.resetRunID, requestIDInfos: requestIDs,
                 pauseInfo: currentPause.map {
                     .init(identity: $0.identity, pausedTime: .init(milliseconds: $0.milliseconds), reason: $0.reason)
-                }))
+                },
+                propagatedNexusSerializationContext: request.propagatedNexusSerializationContext),
+            callbacks: state.callbacks.map(\.info), pendingNexusOperations: state.operations.map(\.info))
     }
 
     private var requestIDs: [String: Temporal.RequestIdInfo] {

@@ -72,7 +72,8 @@ extension TemporalService {
             }
             if run.isRunning { return request.waitNewEvent ? nil : Temporal.GetWorkflowExecutionHistoryResponse() }
             return Temporal.GetWorkflowExecutionHistoryResponse(
-                history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")))
+                history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")),
+                propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
         }
         // Who waits gets no events that may yet get other ids.
         if request.waitNewEvent, run.isRunning, first > run.history.count { return nil }
@@ -82,7 +83,9 @@ extension TemporalService {
         var next = page.next
         // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
-        return Temporal.GetWorkflowExecutionHistoryResponse(history: page.events, nextPageToken: run.position(next))
+        return Temporal.GetWorkflowExecutionHistoryResponse(
+            history: page.events, nextPageToken: run.position(next),
+            propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
     }
 
     private func wait(

@@ -11,7 +11,7 @@ extension TemporalService {
     func refusePoll(_ call: any ServiceCall, _ refusal: RequestRefusal, _ poll: [UInt8]) {
         var fields = ProtobufFields(poll[...])
         while let (number, value) = try? fields.next() {
-            // worker_instance_key, in both kinds of polls.
+            // worker_instance_key, in all kinds of polls.
             guard number == 8, case .bytes(let key) = value else { continue }
             if endsPoll(call, of: String(decoding: key, as: UTF8.self)) { return }
         }
@@ -99,6 +99,8 @@ extension RequestRefusal {
             .badRequestCancelExternalWorkflowExecutionAttributes,
         "upsert_workflow_search_attributes_command_attributes": .badSearchAttributes,
         "modify_workflow_properties_command_attributes": .badModifyWorkflowPropertiesAttributes,
+        "schedule_nexus_operation_command_attributes": .badScheduleNexusOperationAttributes,
+        "request_cancel_nexus_operation_command_attributes": .badRequestCancelNexusOperationAttributes,
         "protocol_message_command_attributes": .badUpdateWorkflowExecutionMessage,
     ]
 

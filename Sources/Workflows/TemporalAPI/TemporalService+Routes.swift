@@ -28,6 +28,8 @@ extension TemporalService {
         serve(Self.pauseWorkflowExecution, on: router)
         serve(Self.unpauseWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
+        serve(Self.respondNexusTaskCompleted, on: router)
+        serve(Self.respondNexusTaskFailed, on: router)
         serve(Self.respondQueryTaskCompleted, on: router)
         serve(Self.resetStickyTaskQueue, on: router)
         serve(Self.queryWorkflow, on: router)
@@ -80,6 +82,9 @@ extension TemporalService {
         activityPolls.abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
+        let nexusPolls = serve(Self.pollNexusTaskQueue, on: router)
+        nexusPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
+        nexusPolls.refuse = refusePoll
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, now: node.clock.now)
             return true

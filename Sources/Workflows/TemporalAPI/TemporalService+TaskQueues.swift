@@ -19,7 +19,7 @@ extension TemporalService {
             request.apiMode != .enhanced
             ? [request.taskQueueType]
             : request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
-        var queues = types.prefix(8).map { QueueDescription(name, in: namespaceNumber, $0, dispatcher) }
+        var queues = types.prefix(8).map { QueueDescription(name, in: namespaceNumber, $0, workflows) }
         let unread = queues.map { $0.isInMemory ? nil : $0.queue.key }
         guard unread.contains(where: { $0 != nil }) else { return describe(queues, call, request) }
         runs.scan(for: call) { database throws(StorageError) in
@@ -66,12 +66,16 @@ private struct QueueDescription {
     /// By the cluster's time.
     private let milliseconds: Int64
 
-    init(_ name: String, in namespace: Namespace.Number, _ type: Temporal.TaskQueueType, _ dispatcher: TaskDispatcher) {
+    init(_ name: String, in namespace: Namespace.Number, _ type: Temporal.TaskQueueType, _ workflows: Workflows) {
+        let dispatcher = workflows.dispatcher
+        let nexus = type == .nexus ? workflows.nexus.queues.queues[NexusQueues.key(namespace, name: name)] : nil
         let key = TaskQueueKey(namespace, name: name, kind: type == .activity ? .activity : .workflow)
-        let known = type == .nexus ? TaskQueue(key) : dispatcher.queues[key]
+        let known = type == .nexus ? nexus?.workers ?? TaskQueue(key) : dispatcher.queues[key]
         (self.type, queue) = (type, known ?? TaskQueue(key))
         if known == nil { queue.settings = dispatcher.engine.settings(of: key) }
-        (backlog, isInMemory) = (queue.backlog, known.map { !$0.hasUnread } ?? dispatcher.knowsAllQueues)
+        (backlog, isInMemory) = (
+            nexus?.backlog ?? queue.backlog, known.map { !$0.hasUnread } ?? dispatcher.knowsAllQueues
+        )
         now = dispatcher.now
         milliseconds = dispatcher.group.milliseconds
         queue.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory))

@@ -53,6 +53,11 @@ extension TemporalService {
             keys.append(TaskQueueKey(namespaceNumber, name: request.taskQueue, kind: .activity))
         }
         dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
+        if request.taskQueueTypes.isEmpty || types.contains(.nexus) {
+            workflows.nexus.queues.endPolls(
+                of: request.workerInstanceKey, identity: request.identity,
+                in: NexusQueues.key(namespaceNumber, name: request.taskQueue))
+        }
         dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
     }

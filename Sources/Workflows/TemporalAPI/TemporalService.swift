@@ -72,6 +72,10 @@ struct TemporalService {
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
+        if !start.request.completionCallbacks.isEmpty, !engine.rules.hasNexus {
+            return call.fail(
+                .unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
+        }
         if let zone = CronSchedule.zoneName(in: start.request.cronSchedule), engine.zones[zone] == nil {
             return workflows.zones.load(zone, for: call) { problem in
                 guard call.accept(unless: problem.map { "Invalid CronSchedule: \($0)" }) else { return }
@@ -117,6 +121,7 @@ struct TemporalService {
     func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
+        request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
         request.shortenDurations()
         return request
     }

@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "common.pb-c.h"
 #include "enums.pb-c.h"
 #include "history.pb-c.h"
+#include "operations.pb-c.h"
 #include "scheduler.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
@@ -167,6 +168,10 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TIME_ZONE = 37,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PAUSE = 95,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UNPAUSE = 96,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PUT_ENDPOINT = 80,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_ENDPOINT = 81,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_NEXUS_ATTEMPT = 82,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_COMPLETE_OPERATION = 83,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
@@ -279,6 +284,22 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__UnpauseExecution *unpause;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__PutEndpoint *put_endpoint;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteEndpoint *delete_endpoint;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__EndNexusAttempt *end_nexus_attempt;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__CompleteOperation *complete_operation;
     /*
      * likewise
      */
@@ -1467,6 +1488,16 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_pauses;
   Raftoral__Engine__WorkflowPause **pauses;
   /*
+   * the open Nexus operations that it has called
+   */
+  size_t n_operations;
+  Raftoral__Engine__PendingOperation **operations;
+  /*
+   * each keeps its place
+   */
+  size_t n_callbacks;
+  Raftoral__Engine__PendingCallback **callbacks;
+  /*
    * how often entries have changed the run
    */
   int64_t transition_count;
@@ -1477,7 +1508,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -1624,7 +1655,8 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_SIGNAL = 5,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CANCEL = 6,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_END = 7,
-  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_PARENT_CLOSED = 8
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_PARENT_CLOSED = 8,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
 
@@ -1647,6 +1679,7 @@ struct  Raftoral__Engine__OutgoingMessage
     Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *cancel;
     Raftoral__Engine__ChildEnd *child_end;
     Raftoral__Engine__ParentClosed *parent_closed;
+    Raftoral__Engine__OperationCompletion *completion;
   };
 };
 #define RAFTORAL__ENGINE__OUTGOING_MESSAGE__INIT \

@@ -836,6 +836,26 @@ struct Temporal__Api__Operatorservice__V1__OperatorService_Service
                                  const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *input,
                                  Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse_Closure closure,
                                  void *closure_data);
+  void (*get_nexus_endpoint)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                             const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *input,
+                             Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse_Closure closure,
+                             void *closure_data);
+  void (*list_nexus_endpoints)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                               const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *input,
+                               Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse_Closure closure,
+                               void *closure_data);
+  void (*create_nexus_endpoint)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                                const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *input,
+                                Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse_Closure closure,
+                                void *closure_data);
+  void (*update_nexus_endpoint)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                                const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *input,
+                                Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse_Closure closure,
+                                void *closure_data);
+  void (*delete_nexus_endpoint)(Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
+                                const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *input,
+                                Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse_Closure closure,
+                                void *closure_data);
 };
 typedef void (*Temporal__Api__Operatorservice__V1__OperatorService_ServiceDestroy)(Temporal__Api__Operatorservice__V1__OperatorService_Service *);
 void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__Operatorservice__V1__OperatorService_Service *service,
@@ -848,7 +868,12 @@ void temporal__api__operatorservice__v1__operator_service__init (Temporal__Api__
       function_prefix__ ## delete_namespace,\
       function_prefix__ ## add_search_attributes,\
       function_prefix__ ## remove_search_attributes,\
-      function_prefix__ ## list_search_attributes  }
+      function_prefix__ ## list_search_attributes,\
+      function_prefix__ ## get_nexus_endpoint,\
+      function_prefix__ ## list_nexus_endpoints,\
+      function_prefix__ ## create_nexus_endpoint,\
+      function_prefix__ ## update_nexus_endpoint,\
+      function_prefix__ ## delete_nexus_endpoint  }
 void temporal__api__operatorservice__v1__operator_service__list_clusters(ProtobufCService *service,
                                                                          const Temporal__Api__Operatorservice__V1__ListClustersRequest *input,
                                                                          Temporal__Api__Operatorservice__V1__ListClustersResponse_Closure closure,
@@ -869,6 +894,26 @@ void temporal__api__operatorservice__v1__operator_service__list_search_attribute
                                                                                   const Temporal__Api__Operatorservice__V1__ListSearchAttributesRequest *input,
                                                                                   Temporal__Api__Operatorservice__V1__ListSearchAttributesResponse_Closure closure,
                                                                                   void *closure_data);
+void temporal__api__operatorservice__v1__operator_service__get_nexus_endpoint(ProtobufCService *service,
+                                                                              const Temporal__Api__Operatorservice__V1__GetNexusEndpointRequest *input,
+                                                                              Temporal__Api__Operatorservice__V1__GetNexusEndpointResponse_Closure closure,
+                                                                              void *closure_data);
+void temporal__api__operatorservice__v1__operator_service__list_nexus_endpoints(ProtobufCService *service,
+                                                                                const Temporal__Api__Operatorservice__V1__ListNexusEndpointsRequest *input,
+                                                                                Temporal__Api__Operatorservice__V1__ListNexusEndpointsResponse_Closure closure,
+                                                                                void *closure_data);
+void temporal__api__operatorservice__v1__operator_service__create_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__CreateNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__CreateNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data);
+void temporal__api__operatorservice__v1__operator_service__update_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__UpdateNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__UpdateNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data);
+void temporal__api__operatorservice__v1__operator_service__delete_nexus_endpoint(ProtobufCService *service,
+                                                                                 const Temporal__Api__Operatorservice__V1__DeleteNexusEndpointRequest *input,
+                                                                                 Temporal__Api__Operatorservice__V1__DeleteNexusEndpointResponse_Closure closure,
+                                                                                 void *closure_data);
 
 /* --- descriptors --- */
 

@@ -5405,6 +5405,18 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                     const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                     Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
                                     void *closure_data);
+  void (*poll_nexus_task_queue)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
+                                Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,
+                                void *closure_data);
+  void (*respond_nexus_task_completed)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                       const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *input,
+                                       Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse_Closure closure,
+                                       void *closure_data);
+  void (*respond_nexus_task_failed)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                    const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *input,
+                                    Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse_Closure closure,
+                                    void *closure_data);
   void (*respond_query_task_completed)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                        const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
                                        Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedResponse_Closure closure,
@@ -5604,6 +5616,9 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## scan_workflow_executions,\
       function_prefix__ ## get_search_attributes,\
       function_prefix__ ## count_workflow_executions,\
+      function_prefix__ ## poll_nexus_task_queue,\
+      function_prefix__ ## respond_nexus_task_completed,\
+      function_prefix__ ## respond_nexus_task_failed,\
       function_prefix__ ## respond_query_task_completed,\
       function_prefix__ ## reset_sticky_task_queue,\
       function_prefix__ ## shutdown_worker,\
@@ -5767,6 +5782,18 @@ void temporal__api__workflowservice__v1__workflow_service__get_search_attributes
 void temporal__api__workflowservice__v1__workflow_service__count_workflow_executions(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                                                                      Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
+                                                                                     void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__poll_nexus_task_queue(ProtobufCService *service,
+                                                                                 const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
+                                                                                 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,
+                                                                                 void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_completed(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedResponse_Closure closure,
+                                                                                        void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_failed(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedResponse_Closure closure,
                                                                                      void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__respond_query_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,

@@ -1,0 +1,117 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The Nexus endpoints of the cluster, and the key that makes its callback tokens unguessable.
+package final class NexusEndpoints {
+    /// Nexus endpoints of a cluster.
+    static let countMax = 10_000
+    /// The names, descriptions and targets of all Nexus endpoints.
+    static let byteCountMax = 16 << 20
+
+    private var byID: [UTF8Key: Temporal.Endpoint] = [:]
+    private var idsByName: [UTF8Key: UTF8Key] = [:]
+    private var byteCount = 0
+    /// Nil until the first endpoint is created. It never changes afterwards.
+    package private(set) var key: SipKey?
+    /// Grows with each change. Not replicated.
+    package private(set) var revision = 0
+    /// Since the store was last given them.
+    private var changed: Set<UTF8Key> = []
+
+    package subscript(id id: String) -> Temporal.Endpoint? { byID[UTF8Key(id)] }
+    package subscript(name name: String) -> Temporal.Endpoint? { idsByName[UTF8Key(name)].flatMap { byID[$0] } }
+
+    /// An operation follows its endpoint through a change of the name, and finds one that has taken the name of a deleted one.
+    /// - Parameter key: as `PendingOperation.endpointKey` has it.
+    package subscript(key key: String) -> Temporal.Endpoint? {
+        let parts = key.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+        return self[id: String(parts[0])] ?? parts.last.flatMap { self[name: String($0)] }
+    }
+
+    /// In the order of their ids.
+    package var all: [Temporal.Endpoint] { byID.keys.ordered().compactMap { byID[$0] } }
+
+    func hasSameState(as other: NexusEndpoints) -> Bool { key == other.key && byID == other.byID }
+
+    // MARK: - Storing
+
+    package func restore(_ endpoints: [Temporal.Endpoint], key: SipKey?) {
+        for endpoint in endpoints { set(endpoint, for: endpoint.id) }
+        (self.key, changed) = (key, [])
+    }
+
+    /// Nil for those that were deleted.
+    package func takeChanged(isWhole: Bool) -> [(id: String, endpoint: Temporal.Endpoint?)] {
+        guard isWhole || !changed.isEmpty else { return [] }
+        defer { changed = [] }
+        return (isWhole ? changed.union(byID.keys) : changed).ordered().map { ($0.text, byID[$0]) }
+    }
+
+    private func set(_ endpoint: Temporal.Endpoint?, for id: String) {
+        if let old = byID[UTF8Key(id)] {
+            idsByName[UTF8Key(old.name)] = nil
+            byteCount -= old.byteCount
+        }
+        byID[UTF8Key(id)] = endpoint
+        if let endpoint {
+            idsByName[UTF8Key(endpoint.name)] = UTF8Key(id)
+            byteCount += endpoint.byteCount
+        }
+        changed.insert(UTF8Key(id))
+        revision += 1
+    }
+
+    // MARK: - Applying
+
+    func apply(_ put: ExecutionCommand.PutEndpoint, _ namespaces: Namespaces, at now: Int64) throws(ExecutionRejection)
+    {
+        let old = put.version == 0 ? nil : try endpoint(put.id, version: put.version)
+        if let other = self[name: put.spec.name], other.id != old?.id { throw .endpointExists(put.spec.name) }
+        if case .worker(let worker)? = put.spec.target?.variant, namespaces[worker.namespace] == nil {
+            throw .precondition("the target namespace '\(worker.namespace)' does not exist: register it first")
+        }
+        let time = Temporal.Timestamp(milliseconds: now)
+        let new = Temporal.Endpoint(
+            version: (old?.version ?? 0) + 1, id: put.id, spec: put.spec, createdTime: old?.createdTime ?? time,
+            lastModifiedTime: old == nil ? nil : time, urlPrefix: "/nexus/endpoints/\(put.id)/services")
+        guard old != nil || byID.count < Self.countMax,
+            byteCount + new.byteCount - (old?.byteCount ?? 0) <= Self.byteCountMax
+        else {
+            throw .precondition(
+                "a cluster may have \(Self.countMax) Nexus endpoints of \(Self.byteCountMax) bytes together: delete one"
+            )
+        }
+        if key == nil { key = SipKey(low: put.keyLow, high: put.keyHigh) }
+        set(new, for: put.id)
+    }
+
+    func apply(_ deletion: ExecutionCommand.DeleteEndpoint) throws(ExecutionRejection) {
+        set(nil, for: try endpoint(deletion.id, version: deletion.version).id)
+    }
+
+    private func endpoint(_ id: String, version: Int64) throws(ExecutionRejection) -> Temporal.Endpoint {
+        guard let endpoint = self[id: id] else { throw .notFound(Self.absence(of: id)) }
+        guard endpoint.version == version else {
+            throw .precondition(
+                "Nexus endpoint '\(endpoint.name)' has version \(endpoint.version), not \(version): read it again")
+        }
+        return endpoint
+    }
+
+    package static func absence(of id: String) -> String { "no Nexus endpoint has the id '\(id)': list the endpoints" }
+
+    func requireNoTarget(in namespace: Namespace) throws(ExecutionRejection) {
+        for endpoint in all {
+            guard case .worker(let worker)? = endpoint.spec?.target?.variant, worker.namespace.isExactly(namespace.name)
+            else { continue }
+            throw .precondition(
+                "the namespace '\(namespace.name)' is the target of Nexus endpoint '\(endpoint.name)': delete that first"
+            )
+        }
+    }
+}
+
+extension Temporal.Endpoint {
+    package var name: String { spec?.name ?? "" }
+    package var byteCount: Int { 200 + (spec?.encoded().count ?? 0) }
+}

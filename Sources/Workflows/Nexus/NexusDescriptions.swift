@@ -1,0 +1,49 @@
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+// What the description of a workflow says of its operations and its callbacks.
+extension PendingOperation {
+    package var info: Temporal.PendingNexusOperationInfo {
+        Temporal.PendingNexusOperationInfo(
+            endpoint: scheduled.endpoint, service: scheduled.service, operation: scheduled.operation,
+            operationID: token, scheduleToCloseTimeout: scheduled.scheduleToCloseTimeout,
+            scheduledTime: Temporal.Timestamp(milliseconds: scheduledMilliseconds),
+            state: isStarted ? .started : attempts.isBackingOff ? .backingOff : .scheduled,
+            attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
+            lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime,
+            cancellationInfo: cancellation?.info, scheduledEventID: scheduledEventID, operationToken: token,
+            scheduleToStartTimeout: scheduled.scheduleToStartTimeout, startToCloseTimeout: scheduled.startToCloseTimeout
+        )
+    }
+}
+
+extension OperationCancellation {
+    fileprivate var info: Temporal.NexusOperationCancellationInfo {
+        Temporal.NexusOperationCancellationInfo(
+            requestedTime: Temporal.Timestamp(milliseconds: requestedMilliseconds), state: state,
+            attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
+            lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime)
+    }
+
+    private var state: Temporal.NexusOperationCancellationState {
+        if attempts.dueMilliseconds > 0 { return attempts.isBackingOff ? .backingOff : .scheduled }
+        // It waits for the start of its operation.
+        if attempts.endedCount == 0 { return .unspecified }
+        return attempts.lastFailure.isEmpty ? .succeeded : .failed
+    }
+}
+
+extension PendingCallback {
+    package var info: Temporal.CallbackInfo {
+        Temporal.CallbackInfo(
+            callback: callback, trigger: .init(variant: .workflowClosed(.init())),
+            registrationTime: Temporal.Timestamp(milliseconds: registeredMilliseconds), state: state,
+            attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
+            lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime, requestID: requestID)
+    }
+}
+
+extension NexusAttempts {
+    fileprivate var endTime: Temporal.Timestamp? { endedCount == 0 ? nil : .init(milliseconds: endedMilliseconds) }
+    fileprivate var nextTime: Temporal.Timestamp? { isBackingOff ? .init(milliseconds: dueMilliseconds) : nil }
+}

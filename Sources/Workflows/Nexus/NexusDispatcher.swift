@@ -1,0 +1,291 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Gives each attempt of a Nexus operation that is due to a carrier, and logs its outcome. Works only on the leader.
+///
+/// The log does not say that an attempt has begun. The next leader finds it in the state store, and repeats it with the same request id.
+package final class NexusDispatcher: GroupService {
+    /// Attempts of Nexus operations from one namespace to one endpoint that are under way or in the leader's memory. Further ones wait
+    /// on disk.
+    private static let openCountMax = 1_000
+
+    private final class Lane {
+        let key: NexusRow.Lane
+        var openCount = 0
+        /// The store may have attempts that are not open.
+        var hasUnread = false
+        var isReading = false
+
+        init(_ key: NexusRow.Lane) { self.key = key }
+    }
+
+    private final class Open {
+        let position: TaskPosition
+        let lane: Lane
+        var attempt: NexusAttempt?
+        /// As it was when the carrier took it.
+        var due: DueAttempt?
+
+        init(_ position: TaskPosition, _ lane: Lane) { (self.position, self.lane) = (position, lane) }
+    }
+
+    /// For endpoints with a URL.
+    package var externalCarrier: (any NexusCarrier)?
+    let queues: NexusQueues
+    private let group: any Group
+    private let machine: EngineMachine
+    private let runs: Runs
+    private let tasks: TaskDispatcher
+    private var lanes: [NexusRow.Lane: Lane] = [:]
+    /// By run.
+    private var opens: [LogIndex: [Open]] = [:]
+    /// The term in which this node leads; 0 when it does not.
+    private var term: UInt64 = 0
+    private var endpointRevision = 0
+    /// The store may have lanes that `lanes` lacks.
+    private var mustSearch = false
+
+    init(_ group: any Group, _ machine: EngineMachine, _ runs: Runs, _ tasks: TaskDispatcher) {
+        (self.group, self.machine, self.runs, self.tasks) = (group, machine, runs, tasks)
+        queues = NexusQueues(tasks)
+    }
+
+    private var engine: ExecutionMachine { machine.engine }
+
+    /// For endpoints with a task queue.
+    package var workerCarrier: any NexusCarrier { queues }
+
+    // MARK: - Following the group
+
+    func handle(_ effects: [ExecutionEffect]) {
+        guard engine.endpoints.key != nil else { return }
+        follow()
+        guard term > 0 else { return }
+        for case .nexusChanged(let index) in effects { follow(index) }
+    }
+
+    package func tick() { follow() }
+
+    package func reconcile(now: Nanoseconds) {
+        if mustSearch { search() }
+        for key in lanes.keys.ordered() { lanes[key].map(read) }
+        queues.sweep(now: now)
+    }
+
+    private func follow() {
+        let leading = group.isLeader ? group.term.rawValue : 0
+        guard leading != term || endpointRevision != engine.endpoints.revision else { return }
+        let (isSameTerm, wasLeading) = (leading == term, term > 0)
+        (term, endpointRevision) = (leading, engine.endpoints.revision)
+        for open in opens.keys.ordered().flatMap({ opens[$0] ?? [] }) {
+            guard let attempt = open.attempt else { continue }
+            // One that waits for a former target is read again, for the present one.
+            guard !isSameTerm || !attempt.isTaken && attempt.target != target(of: open.lane) else { continue }
+            open.lane.hasUnread = true
+            close(open)
+        }
+        guard !isSameTerm else { return }
+        lanes = [:]
+        if wasLeading { queues.stepDown() }
+        mustSearch = term > 0 && engine.endpoints.key != nil
+        if mustSearch { search() }
+    }
+
+    /// The run is in memory.
+    private func follow(_ index: LogIndex) {
+        guard let run = engine.cache[index] else { return }
+        let rows = engine.run(index) == nil ? [] : run.nexusRows
+        for open in opens[index] ?? [] where open.attempt?.isTaken == false {
+            if !rows.contains(where: { $0.position == open.position }) { close(open) }
+        }
+        for row in rows where !isOpen(row) {
+            let lane = lane(row.lane)
+            // It does not overtake those on disk.
+            if !lane.hasUnread { open(row, in: lane) }
+            read(lane)
+        }
+    }
+
+    // MARK: - The store
+
+    private func lane(_ key: NexusRow.Lane) -> Lane {
+        let lane = lanes[key] ?? Lane(key)
+        lanes[key] = lane
+        return lane
+    }
+
+    private func search() {
+        mustSearch = false
+        let (namespaces, term) = (engine.namespaces.all.map(\.number), term)
+        group.readStore(after: engine.changedIndex, until: nil) { database throws(StorageError) in
+            try NexusRow.lanes(of: namespaces, in: database)
+        } completion: { [weak self] (result: Result<[NexusRow.Lane], StorageError>) in
+            guard let self, self.term == term else { return }
+            switch result {
+            case .success(let found):
+                for lane in found.map(lane) {
+                    lane.hasUnread = true
+                    read(lane)
+                }
+            case .failure(let error):
+                mustSearch = true
+                group.node.stop(ifFatal: error)
+            }
+        }
+    }
+
+    /// Opens further attempts if the lane has room for them, and forgets a lane without any.
+    private func read(_ lane: Lane) {
+        guard !lane.isReading, lanes[lane.key] === lane else { return }
+        if engine.namespaces[number: lane.key.namespace] == nil { lane.hasUnread = false }
+        if lane.openCount == 0, !lane.hasUnread { lanes[lane.key] = nil }
+        guard lane.hasUnread, lane.openCount <= Self.openCountMax / 2 else { return }
+        (lane.isReading, lane.hasUnread) = (true, false)
+        group.readStore(after: engine.changedIndex, until: nil) { [key = lane.key] database throws(StorageError) in
+            try NexusRow.read(key, count: Self.openCountMax, in: database)
+        } completion: { [weak self] (result: Result<[NexusRow], StorageError>) in
+            guard let self, lanes[lane.key] === lane else { return }
+            switch result {
+            case .success(let rows):
+                if rows.count == Self.openCountMax { lane.hasUnread = true }
+                for row in rows where !isOpen(row) { open(row, in: lane) }
+            case .failure(let error):
+                lane.hasUnread = true
+                group.node.stop(ifFatal: error)
+            }
+            lane.isReading = false
+        }
+    }
+
+    // MARK: - Attempts
+
+    /// An operation has one open attempt at most.
+    private func isOpen(_ row: NexusRow) -> Bool {
+        opens[row.position.run]?.contains { $0.position.scheduledEventID == row.position.scheduledEventID } == true
+    }
+
+    private func isCurrent(_ open: Open) -> Bool { open.attempt != nil }
+
+    private func target(of lane: Lane) -> Temporal.EndpointTarget.Variant? {
+        engine.endpoints[key: lane.key.endpoint.text]?.spec?.target?.variant
+    }
+
+    private func open(_ row: NexusRow, in lane: Lane) {
+        guard lane.openCount < Self.openCountMax else {
+            lane.hasUnread = true
+            return
+        }
+        let open = Open(row.position, lane)
+        let attempt = NexusAttempt(
+            target: target(of: lane), dueMilliseconds: row.position.dueMilliseconds,
+            load: { [weak self] body in self?.load(open, body) },
+            finish: { [weak self] outcome, completion in self?.finish(open, outcome.bounded, completion) })
+        open.attempt = attempt
+        opens[row.position.run, default: []].append(open)
+        lane.openCount += 1
+        lanes[lane.key] = lane
+        let carrier: (any NexusCarrier)? =
+            switch attempt.target {
+            case .worker: queues
+            case .external: externalCarrier
+            case nil: nil
+            }
+        if let carrier { return carrier.carry(attempt) }
+        attempt.take { task in
+            if task != nil { attempt.finish(.handlerError(type: "NOT_FOUND", message: "endpoint not registered")) }
+        }
+    }
+
+    private func close(_ open: Open) {
+        guard let attempt = open.attempt.take() else { return }
+        opens[open.position.run]?.removeAll { $0 === open }
+        if opens[open.position.run]?.isEmpty == true { opens[open.position.run] = nil }
+        open.lane.openCount -= 1
+        attempt.withdraw()
+    }
+
+    private func load(_ open: Open, _ body: @escaping (NexusTask?) -> Void) {
+        let index = open.position.run
+        guard isCurrent(open) else { return body(nil) }
+        guard !tasks.isUncached(index) else {
+            return runs.loader.fetch([.index(index)]) { [self] failure in
+                guard failure != nil else { return load(open, body) }
+                _ = group.node.clock.schedule(after: .seconds(1)) { [weak self] in
+                    open.lane.hasUnread = true
+                    self?.close(open)
+                }
+                body(nil)
+            }
+        }
+        let run = engine.run(index)
+        let operation = run?.state.operations.first { $0.scheduledEventID == open.position.scheduledEventID }
+        guard let run, let operation, let due = operation.dueAttempt else {
+            close(open)
+            return body(nil)
+        }
+        open.due = due
+        body(NexusTask(operation, due, of: run, engine.endpoints, now: group.milliseconds))
+    }
+
+    private func finish(_ open: Open, _ outcome: NexusOutcome, _ completion: @escaping NexusAttempt.Completion) {
+        guard isCurrent(open), let due = open.due, group.node.phase != .stopped else {
+            return completion(.notConfirmed("another node leads, and repeats the task"))
+        }
+        let end = ExecutionCommand.EndNexusAttempt(
+            run: open.position.run, scheduledEventID: open.position.scheduledEventID, attempt: due.number,
+            isCancellation: due.isCancellation, outcome: outcome)
+        tasks.propose(.endNexusAttempt(end)) { [self] result in
+            guard case .success = result else {
+                // The handler is not asked again as long as this node can log its answer.
+                _ = group.node.clock.schedule(after: .milliseconds(200)) { [weak self] in
+                    self?.finish(open, outcome, completion)
+                }
+                return
+            }
+            if isCurrent(open) {
+                close(open)
+                follow(end.run)
+                read(open.lane)
+            }
+            completion(nil)
+        }
+    }
+}
+
+extension NexusTask {
+    fileprivate init(
+        _ operation: PendingOperation, _ due: DueAttempt, of run: Execution, _ endpoints: NexusEndpoints, now: Int64
+    ) {
+        let scheduled = operation.scheduled
+        let timeout = max(1, min(Self.attemptMillisecondsMax, (operation.timeout?.milliseconds ?? .max) - now))
+        var request = Temporal.NexusRequest(
+            header: scheduled.nexusHeader, scheduledTime: Temporal.Timestamp(milliseconds: due.milliseconds),
+            capabilities: .init(temporalFailureResponses: true), endpoint: scheduled.endpoint)
+        request.header["request-timeout"] = "\(timeout)ms"
+        guard !due.isCancellation else {
+            request.variant = .cancelOperation(
+                .init(
+                    service: scheduled.service, operation: scheduled.operation, operationID: operation.token,
+                    operationToken: operation.token))
+            self.init(request: request, timeoutMilliseconds: timeout)
+            return
+        }
+        let (whole, part) = (scheduled.scheduleToCloseTimeout.milliseconds, scheduled.startToCloseTimeout.milliseconds)
+        let left = min(whole > 0 ? operation.scheduledMilliseconds + whole - now : .max, part > 0 ? part : .max)
+        if left < .max, request.header["operation-timeout"] == nil {
+            request.header["operation-timeout"] = "\(max(1, left))ms"
+        }
+        request.variant = .startOperation(
+            .init(
+                service: scheduled.service, operation: scheduled.operation, requestID: scheduled.requestID,
+                callback: NexusEndpoints.systemURL, payload: run.input(of: operation),
+                callbackHeader: [
+                    NexusEndpoints.callbackTokenHeader: endpoints.token(for: run.reference(to: operation))
+                ],
+                links: [Temporal.NexusLink(run.link(to: operation))].compactMap { $0 }))
+        self.init(request: request, timeoutMilliseconds: timeout)
+    }
+}

@@ -1,0 +1,194 @@
+import DequeModule
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// Carries attempts to the workers that poll for Nexus tasks. Lives in the leader's memory.
+final class NexusQueues: NexusCarrier {
+    final class Queue {
+        /// Has the pollers and the rates, and never a task.
+        let workers: TaskQueue
+        /// Some of them may be withdrawn.
+        fileprivate var attempts: Deque<NexusAttempt> = []
+        fileprivate var withdrawnCount = 0
+        fileprivate var isMatching = false
+
+        fileprivate init(_ key: TaskQueueKey) { workers = TaskQueue(key) }
+
+        /// Of the attempts in memory.
+        var backlog: Backlog {
+            attempts.lazy.filter { !$0.isWithdrawn }.reduce(into: Backlog()) {
+                $0.add(level: TaskPriority.standardLevel, dueMilliseconds: $1.dueMilliseconds)
+            }
+        }
+    }
+
+    /// A task that a worker has.
+    struct HandedOut {
+        let namespace: Namespace.Number
+        let isCancellation: Bool
+        let attempt: NexusAttempt
+        fileprivate let timer: any ScheduledTimer
+    }
+
+    static let tokenByteCount = 16
+
+    private let tasks: TaskDispatcher
+    private(set) var queues: [TaskQueueKey: Queue] = [:]
+    /// By their task tokens, which cannot be guessed: an answer changes a run in the caller's namespace.
+    private(set) var handedOut: [[UInt8]: HandedOut] = [:]
+    private var pollerCount = 0
+    private var sweepAt: Nanoseconds = 0
+
+    init(_ tasks: TaskDispatcher) { self.tasks = tasks }
+
+    private var node: NodeContext { tasks.node }
+
+    static func key(_ namespace: Namespace.Number, name: String) -> TaskQueueKey {
+        TaskQueueKey(namespace, name: name, kind: .activity)
+    }
+
+    private func queue(_ key: TaskQueueKey) -> Queue {
+        let queue = queues[key] ?? Queue(key)
+        queues[key] = queue
+        return queue
+    }
+
+    // MARK: - Attempts
+
+    func carry(_ attempt: NexusAttempt) {
+        guard case .worker(let worker)? = attempt.target else { return }
+        let queue = queue(Self.key(tasks.engine.namespaces[worker.namespace]?.number ?? .max, name: worker.taskQueue))
+        queue.workers.added.count(now: tasks.now)
+        queue.attempts.append(attempt)
+        watch(attempt, in: queue)
+        match(queue)
+    }
+
+    private func watch(_ attempt: NexusAttempt, in queue: Queue) {
+        attempt.onWithdrawal = { [weak queue] in
+            guard let queue else { return }
+            queue.withdrawnCount += 1
+            guard 2 * queue.withdrawnCount > queue.attempts.count else { return }
+            queue.attempts.removeAll { $0.isWithdrawn }
+            queue.withdrawnCount = 0
+        }
+    }
+
+    private func match(_ queue: Queue) {
+        guard !queue.isMatching else { return }
+        queue.isMatching = true
+        while !queue.attempts.isEmpty, let poller = queue.workers.takePoller() {
+            pollerCount -= 1
+            let attempt = queue.attempts.removeFirst()
+            attempt.take { [self] task in
+                if let task { hand(task, of: attempt, to: poller, queue) } else { wait(poller) }
+            }
+        }
+        queue.isMatching = false
+    }
+
+    private func hand(_ task: NexusTask, of attempt: NexusAttempt, to poller: Poller, _ queue: Queue) {
+        guard !poller.call.isCancelled else {
+            attempt.putBack()
+            let queue = self.queue(poller.key)
+            queue.attempts.prepend(attempt)
+            watch(attempt, in: queue)
+            return match(queue)
+        }
+        var writer = ByteWriter(capacity: Self.tokenByteCount)
+        for _ in 0..<Self.tokenByteCount / 8 { writer.append(fixed: node.makeSecretWord()) }
+        let token = writer.bytes
+        let timer = node.clock.schedule(after: .milliseconds(UInt64(task.timeoutMilliseconds))) { [weak self] in
+            self?.finish(token, with: .upstreamTimeout)
+        }
+        handedOut[token] = HandedOut(
+            namespace: poller.key.namespace, isCancellation: task.isCancellation, attempt: attempt, timer: timer)
+        queue.workers.dispatched.count(now: tasks.now)
+        poller.timer?.cancel()
+        poller.call.respond(Temporal.PollNexusTaskQueueResponse(taskToken: token, request: task.request))
+    }
+
+    func finish(_ token: [UInt8], with outcome: NexusOutcome, completion: @escaping NexusAttempt.Completion = { _ in })
+    {
+        guard let task = handedOut.removeValue(forKey: token) else { return }
+        task.timer.cancel()
+        task.attempt.finish(outcome, completion: completion)
+    }
+
+    // MARK: - Polls
+
+    func poll(_ poller: Poller) {
+        guard !poller.call.isCancelled else { return }
+        guard tasks.isLeading else { return tasks.sendToLeader(poller) }
+        guard pollerCount < node.limits.node.pollCountMax else {
+            return poller.call.fail(
+                .resourceExhausted,
+                "\(pollerCount) polls for Nexus tasks are waiting here (node.pollCountMax): try again later")
+        }
+        poller.timer = node.clock.schedule(after: tasks.pollTime(of: poller.call)) { [weak self] in self?.giveUp(poller)
+        }
+        poller.call.onCancel = { [weak self] in self?.remove(poller) }
+        let queue = queue(poller.key)
+        queue.workers.add(poller, now: tasks.now)
+        pollerCount += 1
+        match(queue)
+    }
+
+    /// The attempt that the poller was to get is not needed any more.
+    private func wait(_ poller: Poller) {
+        guard !poller.call.isCancelled else { return }
+        guard tasks.isLeading else { return tasks.sendToLeader(poller) }
+        guard !poller.isOverdue else { return poller.call.respond([]) }
+        let queue = queue(poller.key)
+        queue.workers.addFirst(poller)
+        pollerCount += 1
+        match(queue)
+    }
+
+    @discardableResult
+    private func remove(_ poller: Poller) -> Bool {
+        poller.timer?.cancel()
+        guard queues[poller.key]?.workers.remove(poller) == true else { return false }
+        pollerCount -= 1
+        return true
+    }
+
+    private func giveUp(_ poller: Poller) {
+        poller.isOverdue = true
+        if remove(poller) { poller.call.respond([]) }
+    }
+
+    /// The worker shuts down, and waits for the answers to its polls.
+    func endPolls(of workerKey: String, identity: String, in key: TaskQueueKey) {
+        guard !workerKey.isEmpty, let workers = queues[key]?.workers else { return }
+        for poller in workers.pollers where poller.workerKey == workerKey { giveUp(poller) }
+        if !workers.pollers.contains(where: { $0.identity == identity }) { workers.forgetPoller(identity) }
+    }
+
+    // MARK: - Time
+
+    /// The next leader repeats the attempts. The workers find it by themselves.
+    func stepDown() {
+        let old = queues.keys.ordered().compactMap { queues[$0] }
+        (queues, pollerCount) = ([:], 0)
+        let lost = NexusOutcome.handlerError(type: "UNAVAILABLE", message: "another node leads")
+        for token in handedOut.keys.ordered(by: { $0.lexicographicallyPrecedes($1) }) { finish(token, with: lost) }
+        for queue in old {
+            for poller in queue.workers.pollers { tasks.sendToLeader(poller) }
+            for attempt in queue.attempts where !attempt.isWithdrawn { attempt.finish(lost) }
+        }
+    }
+
+    /// Forgets queues that nobody uses.
+    func sweep(now: Nanoseconds) {
+        guard now >= sweepAt else { return }
+        sweepAt = now + .seconds(30)
+        queues = queues.filter { _, queue in
+            !queue.attempts.isEmpty || !queue.workers.pollers.isEmpty
+                || queue.workers.polledAt > 0 && now <= queue.workers.polledAt + TaskDispatcher.pollerMemory
+        }
+    }
+}

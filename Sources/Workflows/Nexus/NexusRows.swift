@@ -1,0 +1,76 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+
+/// An attempt of a Nexus operation that is due, as a row of `run_tasks`. Such a row has no queue, and its endpoint in the place of the
+/// fairness key: an endpoint may get another target while the attempt waits.
+struct NexusRow: Sendable {
+    /// The attempts of one namespace for one endpoint. They leave in order.
+    struct Lane: Hashable, Comparable, Sendable {
+        let namespace: Namespace.Number
+        let endpoint: UTF8Key
+
+        static func < (one: Self, other: Self) -> Bool {
+            (one.namespace, one.endpoint) < (other.namespace, other.endpoint)
+        }
+
+        fileprivate var values: [StateValue] { [.integer(Int64(namespace)), .text(endpoint.text)] }
+    }
+
+    let lane: Lane
+    let position: TaskPosition
+
+    private static let kind: Int64 = 5
+    private static let condition = "namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0 AND fairness_key"
+
+    var taskRow: TaskRow {
+        TaskRow(
+            key: [
+                .integer(Int64(lane.namespace)), .text(""), .integer(Self.kind), .integer(0), .text(lane.endpoint.text),
+                .integer(position.dueMilliseconds), .number(position.run.rawValue), .integer(position.scheduledEventID),
+            ], content: [.integer(0), .integer(0), .null, .null])
+    }
+
+    /// The lanes that have attempts. Each takes one seek.
+    static func lanes(of namespaces: [Namespace.Number], in database: StateDatabase) throws(StorageError) -> [Lane] {
+        var lanes: [Lane] = []
+        for namespace in namespaces {
+            var lane = Lane(namespace: namespace, endpoint: UTF8Key(""))
+            while let next = try database.first(
+                "SELECT fairness_key FROM run_tasks WHERE \(condition) > ? ORDER BY fairness_key LIMIT 1", lane.values,
+                { UTF8Key($0.text(0)) })
+            {
+                lane = Lane(namespace: namespace, endpoint: next)
+                lanes.append(lane)
+            }
+        }
+        return lanes
+    }
+
+    /// The oldest ones.
+    static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
+        var rows: [Self] = []
+        try database.each(
+            "SELECT due_ms, run, event FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
+            lane.values + [.integer(Int64(count))]
+        ) { row in
+            let position = TaskPosition(
+                dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
+            rows.append(Self(lane: lane, position: position))
+        }
+        return rows
+    }
+}
+
+extension Execution {
+    var nexusRows: [NexusRow] {
+        state.operations.compactMap { operation in
+            operation.dueAttempt.map {
+                NexusRow(
+                    lane: .init(namespace: state.namespace, endpoint: UTF8Key(operation.endpointKey)),
+                    position: TaskPosition(
+                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: operation.scheduledEventID))
+            }
+        }
+    }
+}

@@ -46,6 +46,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let keepsBreakingUpdates = NodeInjectedBugs(rawValue: 1 << 17)
     /// A run knows only the last 16 signals of the runs before it.
     public static let forgetsSignalsOfEarlierRuns = NodeInjectedBugs(rawValue: 1 << 18)
+    /// A start that is sent again after its activity has ended begins another one.
+    public static let forgetsActivityStarts = NodeInjectedBugs(rawValue: 1 << 29)
     /// A query waits for a moment without any workflow task.
     public static let queriesWaitForIdleness = NodeInjectedBugs(rawValue: 1 << 19)
     /// A poll whose task has ended before it was sent is neither answered nor queued again.

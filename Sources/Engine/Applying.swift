@@ -218,25 +218,14 @@ extension ExecutionMachine {
             return .done
         case .resetStickyQueue(let reset):
             return update(try running(reset.execution), &change) { $0.leaveStickyQueue(&$1) }
-        case .pauseActivity(let pause):
-            let request = pause.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.pause(request, &change)
-            }
-        case .unpauseActivity(let unpause):
-            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.unpause(unpause, &change)
-            }
-        case .resetActivity(let reset):
-            let request = reset.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.reset(request, &change)
-            }
-        case .activityOptions(let options):
-            let request = options.request
-            return try update(running(request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.changeOptions(request, &change)
-            }
+        case .pauseActivity(let pause): return try control(.pause(pause.request), &change)
+        case .unpauseActivity(let unpause): return try control(.unpause(unpause), &change)
+        case .resetActivity(let reset): return try control(.reset(reset.request), &change)
+        case .activityOptions(let options): return try control(.options(options.request), &change)
+        case .startStandaloneActivity(let start): return try apply(start, &change)
+        case .cancelStandaloneActivity(let cancel): return try apply(cancel.request, &change)
+        case .terminateStandaloneActivity(let end): return try apply(end.request, &change)
+        case .deleteStandaloneActivity(let deletion): return try apply(deletion.request, &change)
         case .configureQueue(let settings):
             try apply(settings, &change)
             return .done

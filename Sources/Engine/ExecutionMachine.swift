@@ -149,7 +149,7 @@ public final class ExecutionMachine {
         scope.runningCount -= 1
         countAsClosed(run)
         change.effects.append(.closed(run.id.index))
-        if run.successor == nil { scheduler?.didEnd(run, at: change.now) }
+        if run.successor == nil, run.kind == .workflow { scheduler?.didEnd(run, at: change.now) }
         if change.evicts { forgetEndedRuns(&change) }
     }
 
@@ -197,8 +197,8 @@ public final class ExecutionMachine {
     }
 
     /// An empty id stands for any workflow.
-    package func isRun(_ run: Execution, of workflowID: String, in namespace: Namespace.Number) -> Bool {
-        run.state.namespace == namespace
+    package func isRun(_ run: Execution, of workflowID: String, in section: RunSection) -> Bool {
+        run.kind.section(of: run.state.namespace) == section
             && (workflowID.isEmpty || rules.isSame(run.state.request.workflowID, workflowID))
     }
 
@@ -247,13 +247,14 @@ public final class ExecutionMachine {
         guard run.space === scope else {
             throw .invalid("Operation requested with a token from a different namespace.")
         }
-        guard run.isRunning else { throw .notFound("workflow execution already completed") }
+        guard run.isRunning else { throw .notFound("\(run.kind.noun) execution already completed") }
         return run
     }
 
     func activityRun(_ target: ActivityTarget) throws(ExecutionRejection) -> Execution {
         if let token = target.token { return try task(token.run) }
-        return try running(Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID))
+        let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
+        return try run(ofActivity: target.activityID, in: execution)
     }
 
     /// Whether the other machine has the same state, apart from the runs: which of them it has in memory is its own matter.

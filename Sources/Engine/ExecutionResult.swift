@@ -64,6 +64,8 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case alreadyStarted(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
     /// The last run of the workflow id has ended, and the start's policy forbids another one.
     case alreadyEnded(workflowID: String, runID: String, startRequestID: String, firstRunID: String? = nil)
+    /// A run without a workflow has the id, and the policies of the start forbid another one.
+    case standaloneExists(RunKind, runID: String, startRequestID: String)
     case namespaceNotFound(String)
     case namespaceExists(String)
     case endpointExists(String)

@@ -11,6 +11,8 @@ public struct EngineInjectedBugs: Sendable {
     public var ignoresEpochs = false
     /// Only the newest request about a variable is recognised when it is repeated.
     public var forgetsRequests = false
+    /// A start that is sent again after its activity has ended begins another one.
+    public var forgetsActivityStarts = false
     /// Signals may spoil one workflow task after the other.
     public var neverProtectsTasks = false
     /// Workers get the activities of a paused run.

@@ -24,7 +24,7 @@ public enum Validation {
         text.isEmpty ? "TaskQueue is not set on request." : name(text, "TaskQueue")
     }
 
-    private static func event(_ byteCount: Int) -> String? {
+    static func event(_ byteCount: Int) -> String? {
         guard byteCount > eventByteCountMax else { return nil }
         return
             "Input, header, memo and metadata of \(byteCount) bytes exceed size limit of \(eventByteCountMax) together."

@@ -18,6 +18,7 @@ public final class Node {
         Visibility.self,
         NamespaceManagement.self,
         QueueManagement.self,
+        StandaloneActivities.self,
         Batches.self,
         Nexus.self,
         Schedules.self,

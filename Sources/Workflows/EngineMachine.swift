@@ -123,7 +123,8 @@ package final class EngineMachine: StateMachine {
             proposed?.executionResult = result
             collect(more)
             switch command {
-            case .raiseLevel, .adoptFunctions, .deleteNamespace, .delete: hasUrgentChange = true
+            case .raiseLevel, .adoptFunctions, .deleteNamespace, .delete, .deleteStandaloneActivity:
+                hasUrgentChange = true
             default: break
             }
         }
@@ -285,6 +286,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
+        engine.injectedBugs.forgetsActivityStarts = injectedBugs.contains(.forgetsActivityStarts)
         engine.injectedBugs.ignoresEpochs = injectedBugs.contains(.ignoresEpochs)
         engine.injectedBugs.ignoresPauses = injectedBugs.contains(.ignoresPauses)
         engine.injectedBugs.neverProtectsTasks = injectedBugs.contains(.neverProtectsTasks)

@@ -144,7 +144,8 @@ package final class Workflows: GroupService {
     /// The owner of a Swift run logs its failure.
     private func logFailure(of index: LogIndex) {
         guard let run = engine.cache[index], run.state.status == .failed || run.state.status == .timedOut,
-            !run.isFunction, group.milliseconds &- run.state.closedMilliseconds < RunOwnership.recentFailureMilliseconds
+            !run.isFunction, run.kind == .workflow,
+            group.milliseconds &- run.state.closedMilliseconds < RunOwnership.recentFailureMilliseconds
         else { return }
         node.log(
             .warning, "a workflow has failed",

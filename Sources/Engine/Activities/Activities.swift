@@ -170,6 +170,7 @@ extension Execution {
             $0.heartbeatDetails = heartbeat.details
             $0.heartbeatMilliseconds = now
         }
+        if kind == .activity { standaloneActivity.countHeartbeat(at: change.now) }
         return .heartbeat(
             isCancelRequested: activities[place].cancelRequestedEventID > 0,
             isPaused: activities[place].pause != nil, isReset: activities[place].isReset)
@@ -199,7 +200,9 @@ extension Execution {
                 &change)
         case .canceled:
             guard activity.cancelRequestedEventID > 0 else {
-                throw .invalid("nobody has asked activity '\(activity.attributes.activityID)' to cancel itself")
+                throw .invalid(
+                    "unable to mark activity as canceled: nobody has asked activity '\(activity.attributes.activityID)' "
+                        + "to cancel itself")
             }
             close(
                 activityAt: place,
@@ -245,6 +248,7 @@ extension Execution {
     private func close(
         activityAt place: Int, _ end: Temporal.HistoryEvent.Attributes, _ change: inout Change
     ) {
+        if kind == .activity { return closeStandalone(end, change) }
         let activity = activities.remove(at: place)
         withdraw(activity)
         freeSlot(of: activity)
@@ -271,13 +275,15 @@ extension Execution {
         if activity.isReset { activity.attempt = 1 }
         var decision = activity.nextAttempt(after: failure, now: change.now, change.rules)
         // A pause interrupts the attempt. The operator who ends the pause asks for another one, if it may have two.
-        if activity.pause != nil, activity.attributes.retryPolicy?.maximumAttempts != 1,
+        // So does a reset, and without a workflow it is that next attempt which counts as the first one.
+        let beginsAnew = activity.isReset && kind == .activity
+        if activity.pause != nil || beginsAnew, activity.attributes.retryPolicy?.maximumAttempts != 1,
             decision != .never(.nonRetryableFailure)
         {
             decision = .after(milliseconds: 0)
         }
         guard case .after(let delay) = decision else { return decision.retryState }
-        activity.attempt += 1
+        if !beginsAnew { activity.attempt += 1 }
         if activity.clearsHeartbeat { activity.heartbeatDetails = [] }
         activity.clearsHeartbeat = false
         activity.isReset = false
@@ -389,7 +395,7 @@ extension PendingActivity {
             consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
         } else if pause == nil {
             consider(attemptMilliseconds, 0, nil)
-        } else {
+        } else if pause?.keepsDeadline != true {
             return nil
         }
         consider(scheduledMilliseconds, attributes.scheduleToCloseTimeout.milliseconds, .scheduleToClose)

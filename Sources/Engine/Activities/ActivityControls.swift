@@ -1,7 +1,42 @@
 import RaftoralTemporalMessages
 
-// What operators do to an activity that is open: pause it, begin it anew, change its times.
+/// What operators do to an activity that is open: pause it, begin it anew, change its times.
+enum ActivityControl {
+    case pause(Temporal.PauseActivityExecutionRequest)
+    case unpause(ExecutionCommand.UnpauseActivity)
+    case reset(Temporal.ResetActivityExecutionRequest)
+    case options(Temporal.UpdateActivityExecutionOptionsRequest)
+
+    var names: (run: Temporal.WorkflowExecution, activityID: String, requestID: String) {
+        switch self {
+        case .pause(let request): (request.run, request.activityID, request.requestID)
+        case .unpause(let unpause): (unpause.request.run, unpause.request.activityID, unpause.request.requestID)
+        case .reset(let request): (request.run, request.activityID, request.requestID)
+        case .options(let request): (request.run, request.activityID, "")
+        }
+    }
+}
+
+extension ExecutionMachine {
+    func control(_ control: ActivityControl, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let (execution, activityID, _) = control.names
+        return try update(run(ofActivity: activityID, in: execution), &change) {
+            run, change throws(ExecutionRejection) in
+            run.kind == .activity ? try run.controlStandalone(control, &change) : try run.apply(control, &change)
+        }
+    }
+}
+
 extension Execution {
+    func apply(_ control: ActivityControl, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        switch control {
+        case .pause(let request): try pause(request, &change)
+        case .unpause(let request): try unpause(request, &change)
+        case .reset(let request): try reset(request, &change)
+        case .options(let request): try changeOptions(request, &change)
+        }
+    }
+
     private func place(ofActivity activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
         guard let place = activities.place(of: activityID, rules) else {
             throw .notFound("the workflow has no open activity '\(activityID)'")
@@ -16,7 +51,9 @@ extension Execution {
         let place = try place(ofActivity: request.activityID, change.rules)
         guard activities[place].pause == nil else { return .done }
         withdraw(activities[place])
-        let pause = ActivityPause(milliseconds: change.now, identity: request.identity, reason: request.reason)
+        let pause = ActivityPause(
+            milliseconds: change.now, identity: request.identity, reason: request.reason,
+            keepsDeadline: kind == .activity)
         activities.modify(place) {
             $0.pause = pause
             if $0.startedIndex == 0 { $0.isQueued = false }
@@ -65,6 +102,10 @@ extension Execution {
         if change.rules.obeysAllFields, jitter.milliseconds > 0 {
             delay = 1 + Int64(StableHash(seed: change.entropy).mixed % UInt64(jitter.milliseconds))
             withdraw(activities[place])
+        }
+        // No operator's command brings an activity forward whose start is delayed.
+        if kind == .activity, state.executionMilliseconds > change.now {
+            delay += state.executionMilliseconds - change.now
         }
         activities.modify(place) { [now = change.now] in
             $0.attemptMilliseconds = now + delay

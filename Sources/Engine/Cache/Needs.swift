@@ -22,6 +22,7 @@ enum Target {
     /// Named by a worker's token.
     case task(LogIndex)
     case workflow(id: String, runID: String)
+    case standalone(RunKind, id: String, runID: String)
     /// Named by a callback token, in whichever namespace.
     case caller(RunName)
 
@@ -37,7 +38,13 @@ enum Target {
     }
 
     private init(_ activity: ActivityTarget) {
-        self = activity.token.map { .task($0.run) } ?? .workflow(id: activity.workflowID, runID: activity.runID)
+        self =
+            activity.token.map { .task($0.run) }
+            ?? Self(activity.activityID, of: .init(workflowID: activity.workflowID, runID: activity.runID))
+    }
+
+    private init(_ activityID: String, of run: Temporal.WorkflowExecution) {
+        self = run.workflowID.isEmpty ? .standalone(.activity, id: activityID, runID: run.runID) : Self(run)
     }
 
     init(_ command: ExecutionCommand) {
@@ -53,10 +60,17 @@ enum Target {
         case .reset(let reset): self = .workflow(id: reset.request.workflowExecution?.workflowID ?? "", runID: "")
         case .resetStickyQueue(let reset): self.init(reset.execution)
         case .delete(let deletion): self.init(deletion.execution)
-        case .pauseActivity(let pause): self.init(pause.request.run)
-        case .unpauseActivity(let unpause): self.init(unpause.request.run)
-        case .resetActivity(let reset): self.init(reset.request.run)
-        case .activityOptions(let options): self.init(options.request.run)
+        case .pauseActivity(let pause): self.init(pause.request.activityID, of: pause.request.run)
+        case .unpauseActivity(let unpause): self.init(unpause.request.activityID, of: unpause.request.run)
+        case .resetActivity(let reset): self.init(reset.request.activityID, of: reset.request.run)
+        case .activityOptions(let options): self.init(options.request.activityID, of: options.request.run)
+        case .startStandaloneActivity(let start): self = .standalone(.activity, id: start.request.activityID, runID: "")
+        case .cancelStandaloneActivity(let cancel):
+            self = .standalone(.activity, id: cancel.request.activityID, runID: cancel.request.runID)
+        case .terminateStandaloneActivity(let end):
+            self = .standalone(.activity, id: end.request.activityID, runID: end.request.runID)
+        case .deleteStandaloneActivity(let deletion):
+            self = .standalone(.activity, id: deletion.request.activityID, runID: deletion.request.runID)
         case .completeWorkflowTask(let completion): self = .task(completion.token.run)
         case .failWorkflowTask(let failure): self = .task(failure.token.run)
         case .endActivity(let end): self.init(end.target)
@@ -107,14 +121,16 @@ enum Target {
         case .own(let index), .task(let index): .index(index)
         case .caller(let name): name
         case .workflow(let id, let runID): RunName(workflowID: id, runID: runID, in: namespace)
+        case .standalone(let kind, let id, let runID):
+            RunName(workflowID: id, runID: runID, in: kind.section(of: namespace))
         }
     }
 }
 
 extension RunName {
     /// Without a run id: the newest run. Whoever looks for a run id checks the workflow id and the namespace of what is found.
-    package init(workflowID: String, runID: String, in namespace: Namespace.Number) {
-        self = runID.isEmpty ? .newest(namespace, UTF8Key(workflowID)) : .runID(UTF8Key(runID))
+    package init(workflowID: String, runID: String, in section: RunSection) {
+        self = runID.isEmpty ? .newest(section, UTF8Key(workflowID)) : .runID(UTF8Key(runID))
     }
 }
 

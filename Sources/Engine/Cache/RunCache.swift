@@ -5,8 +5,8 @@ import RaftoralTemporalMessages
 /// How a run is looked up, in the cache and in the state store.
 package enum RunName: Hashable, Sendable {
     case index(LogIndex)
-    /// The newest run of a workflow id.
-    case newest(Namespace.Number, UTF8Key)
+    /// The newest run of an id.
+    case newest(RunSection, UTF8Key)
     case runID(UTF8Key)
     /// The Swift run that a request of Raftoral's own API has started.
     case request(Namespace.Number, UTF8Key)
@@ -200,7 +200,7 @@ package final class RunCache {
 }
 
 extension Execution {
-    fileprivate var newestName: RunName { .newest(state.namespace, UTF8Key(state.request.workflowID)) }
+    fileprivate var newestName: RunName { .newest(state.section, UTF8Key(state.request.workflowID)) }
     fileprivate var requestName: RunName? { state.ownRequestID.map { .request(state.namespace, UTF8Key($0)) } }
 }
 

@@ -82,7 +82,7 @@ public struct Namespaces {
 
     mutating func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
         guard self[record.name] == nil else { throw .namespaceExists(record.name) }
-        guard byNumber.count < Self.countMax, highestNumber < .max else {
+        guard byNumber.count < Self.countMax, highestNumber < RunSection.highestNamespace else {
             throw .precondition(
                 "the cluster has \(byNumber.count) namespaces, which is all that it may have: delete one")
         }

@@ -16,6 +16,7 @@ extension ExecutionCommand.BatchStep {
         let command = try? ExecutionCommand(stored: bytes)
         return switch command {
         case .terminate, .cancel, .signal, .delete, .reset, .unpauseActivity, .resetActivity, .activityOptions: command
+        case .cancelStandaloneActivity, .terminateStandaloneActivity, .deleteStandaloneActivity: command
         default: nil
         }
     }
@@ -51,7 +52,8 @@ extension ExecutionRejection {
     fileprivate func problem(of command: ExecutionCommand) -> String? {
         switch (self, command) {
         case (.notFound(let reason), .signal), (.notFound(let reason), .reset): reason
-        case (.notFound, _): nil
+        case (.notFound, _), (.precondition, .cancelStandaloneActivity), (.precondition, .terminateStandaloneActivity):
+            nil
         case (.invalid(let reason), _), (.exhausted(let reason), _), (.precondition(let reason), _): reason
         default: "the workflow was too busy"
         }

@@ -7,6 +7,7 @@ public final class Execution {
     public let id: RunID
     /// A function inside a node executes it, and no worker.
     public let isFunction: Bool
+    package let kind: RunKind
     /// Without its activities and timers, which the next two have.
     public internal(set) var state: ExecutionState
     public internal(set) var activities: PendingList<PendingActivity>
@@ -58,6 +59,7 @@ public final class Execution {
         self.state = state
         isFunction = state.function != nil
         hasOperations = !state.operations.isEmpty
+        kind = state.kind
         activities = PendingList(state.activities)
         timers = PendingList(state.timers)
         self.state.activities = []
@@ -326,6 +328,7 @@ public final class Execution {
         for operation in state.operations { count += operation.byteCount }
         for callback in state.callbacks { count += 500 + Int(callback.byteCount) }
         for activity in state.abandonedActivities { count += activity.byteCount }
+        if kind == .activity { count += standaloneActivity.byteCount }
         byteCount = count
     }
 }

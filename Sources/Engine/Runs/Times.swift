@@ -70,6 +70,10 @@ extension Temporal.StartWorkflowExecutionRequest {
     }
 }
 
+extension Temporal.StartActivityExecutionRequest {
+    public mutating func shortenDurations() { retryPolicy?.shortenDurations() }
+}
+
 extension Temporal.ActivityOptions {
     public mutating func shortenDurations() { retryPolicy?.shortenDurations() }
 }

@@ -65,7 +65,7 @@ extension Execution {
         if let task = state.workflowTask, task.startedIndex == 0 {
             return Wait(kind: .queuedWorkflowTask, queue: queue, sinceMilliseconds: task.scheduledMilliseconds)
         }
-        if let wait = activityWait { return wait }
+        if let wait = activityWait { return kind == .activity ? standaloneWait(wait) : wait }
         if let task = state.workflowTask {
             return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
         }

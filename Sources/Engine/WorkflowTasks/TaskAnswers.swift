@@ -106,8 +106,10 @@ extension Execution {
                 .attributes
         else { return nil }
         return Temporal.PollActivityTaskQueueResponse(
-            taskToken: token.encoded(), workflowNamespace: namespace, workflowType: request.workflowType,
-            workflowExecution: execution, activityType: scheduled.activityType, activityID: scheduled.activityID,
+            taskToken: token.encoded(), workflowNamespace: namespace,
+            workflowType: kind == .workflow ? request.workflowType : nil,
+            workflowExecution: kind == .workflow ? execution : .init(), activityType: scheduled.activityType,
+            activityID: scheduled.activityID,
             header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
             scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
             currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),
@@ -115,7 +117,8 @@ extension Execution {
             scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
             heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
-            priority: Temporal.Priority.merge(activity.attributes.priority, into: request.priority))
+            priority: Temporal.Priority.merge(activity.attributes.priority, into: request.priority),
+            activityRunID: kind == .workflow ? "" : state.runID)
     }
 }
 

@@ -30,7 +30,7 @@ struct BatchCalls {
         let start = ExecutionCommand.StartBatch(
             request: request, totalCount: Int64(request.executions.count), fingerprint: fingerprint)
         guard request.executions.isEmpty else { return propose(start, in: name, for: call) }
-        let lists = VisibilityCalls(workflows: workflows)
+        let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
         // The job is for the runs that exist now.
         lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
@@ -88,7 +88,7 @@ struct BatchCalls {
                     reason: job.problem.isEmpty ? asked.reason : "\(asked.reason) (\(job.problem))",
                     query: asked.visibilityQuery,
                     executions: asked.executions.map {
-                        .init(type: .workflow, businessID: $0.workflowID, runID: $0.runID)
+                        .init(type: asked.executionType, businessID: $0.workflowID, runID: $0.runID)
                     }))
         }
     }
@@ -120,6 +120,9 @@ extension BatchJob {
 }
 
 extension Temporal.StartBatchOperationRequest {
+    var runKind: RunKind { operation?.runKind ?? .workflow }
+    fileprivate var executionType: Temporal.ExecutionType { runKind == .activity ? .activity : .workflow }
+
     func restricting(_ condition: Condition, to statuses: [Temporal.WorkflowExecutionStatus]) -> Condition {
         operation?.takesEndedRuns == true ? condition : .all(condition.conjuncts + [.status(in: statuses)])
     }
@@ -132,10 +135,10 @@ extension Temporal.StartBatchOperationRequest {
         }
         if executions.contains(where: \.workflowID.isEmpty)
             || targetExecutions.contains(where: {
-                $0.businessID.isEmpty || ![.unspecified, .workflow].contains($0.type)
+                $0.businessID.isEmpty || ![.unspecified, executionType].contains($0.type)
             })
         {
-            return "each execution of the list needs the id of a workflow"
+            return "each execution of the list needs the id of \(runKind == .activity ? "an activity" : "a workflow")"
         }
         guard maxOperationsPerSecond >= 0 else { return "max_operations_per_second must not be negative" }
         guard byteCount <= BatchCalls.requestByteCountMax else {

@@ -18,7 +18,15 @@ extension BatchOperation {
         case .unpauseActivitiesOperation: .unpauseActivity
         case .resetActivitiesOperation: .resetActivity
         case .updateActivityOptionsOperation: .updateActivityOptions
+        case .cancelActivitiesOperation: .cancelActivity
+        case .terminateActivitiesOperation: .terminateActivity
+        case .deleteActivitiesOperation: .deleteActivity
         }
+    }
+
+    /// Of the runs that the job's filter or list names.
+    var runKind: RunKind {
+        [.cancelActivity, .terminateActivity, .deleteActivity].contains(type) ? .activity : .workflow
     }
 
     var identity: String {
@@ -31,6 +39,9 @@ extension BatchOperation {
         case .unpauseActivitiesOperation(let asked): asked.identity
         case .resetActivitiesOperation(let asked): asked.identity
         case .updateActivityOptionsOperation(let asked): asked.identity
+        case .cancelActivitiesOperation(let asked): asked.identity
+        case .terminateActivitiesOperation(let asked): asked.identity
+        case .deleteActivitiesOperation: ""
         }
     }
 
@@ -45,7 +56,7 @@ extension BatchOperation {
     }
 
     /// A filter finds ended runs only for these.
-    var takesEndedRuns: Bool { type == .deleteWorkflow || type == .resetWorkflow }
+    var takesEndedRuns: Bool { type == .deleteWorkflow || type == .resetWorkflow || type == .deleteActivity }
 
     var problem: String? {
         let needsActivities = "the batch job needs a type of activities, or match_all"
@@ -61,6 +72,7 @@ extension BatchOperation {
         case .updateActivityOptionsOperation(let asked):
             return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
         case .terminationOperation, .cancellationOperation, .deletionOperation: return nil
+        case .cancelActivitiesOperation, .terminateActivitiesOperation, .deleteActivitiesOperation: return nil
         }
     }
 
@@ -94,6 +106,16 @@ extension BatchOperation {
                 input: asked.input, identity: identity, header: asked.header)
             (commands, step.firstRunID) = ([.signal(.init(request: request))], chain)
         case .deletionOperation: commands = [.delete(.init(execution: run.execution))]
+        case .cancelActivitiesOperation(let asked):
+            let request = Temporal.RequestCancelActivityExecutionRequest(
+                activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
+            commands = [.cancelStandaloneActivity(.init(request: request))]
+        case .terminateActivitiesOperation(let asked):
+            let request = Temporal.TerminateActivityExecutionRequest(
+                activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
+            commands = [.terminateStandaloneActivity(.init(request: request))]
+        case .deleteActivitiesOperation:
+            commands = [.deleteStandaloneActivity(.init(request: .init(activityID: id, runID: runID)))]
         case .resetOperation(let asked):
             if let request = try asked.request(for: run, of: job, reader) {
                 commands = [.reset(.init(request: request))]

@@ -21,7 +21,8 @@ struct BatchPage: Sendable {
         var (page, failure): (Self, StorageError?) = (Self(), nil)
         /// False: the page is full.
         func add(_ id: String, position: ListPosition?, _ make: () throws -> ExecutionCommand.BatchStep?) -> Bool {
-            var step = ExecutionCommand.BatchStep(job: job.number, problem: "there is no workflow '\(id)'")
+            var step = ExecutionCommand.BatchStep(
+                job: job.number, problem: "there is no \(job.request.runKind.noun) '\(id)'")
             do { step = try make() ?? step } catch let error as StorageError { failure = error } catch {
                 step.problem = "workflow '\(id)' cannot be read: \(error)"
             }
@@ -47,10 +48,11 @@ struct BatchPage: Sendable {
             page.isLast = next == nil || isPastRunning
         } else {
             for execution in job.request.executions.dropFirst(Int(doneCount)) {
-                let name = RunName(workflowID: execution.workflowID, runID: execution.runID, in: job.namespace)
+                let name = RunName(workflowID: execution.workflowID, runID: execution.runID, in: search.scope.namespace)
                 page.isLast = add(execution.workflowID, position: nil) {
                     guard let run = try reader.index(of: name).flatMap({ try reader.run($0, byteCountMax: 0) }),
-                        run.state.namespace == job.namespace, run.request.workflowID.isExactly(execution.workflowID)
+                        run.state.section == search.scope.namespace,
+                        run.request.workflowID.isExactly(execution.workflowID)
                     else { return nil }
                     return try job.request.operation?.step(
                         for: run, of: job, followsChain: execution.runID.isEmpty, reader)

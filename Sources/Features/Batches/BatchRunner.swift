@@ -144,7 +144,7 @@ private final class BatchRunner {
             if isLasting { end(job, problem: status.message) } else { restart() }
         }
         self.call = call
-        let lists = VisibilityCalls(workflows: workflows)
+        let lists = VisibilityCalls(workflows: workflows, kind: job.request.runKind)
         guard let filter = lists.filter(job.request.visibilityQuery, call) else { return }
         let (doneCount, position) = next ?? (job.doneCount, job.position)
         lists.search(filter, in: namespace, for: call) { search, condition throws(StorageError) in

@@ -55,6 +55,7 @@ struct Explanation {
     // MARK: - Words
 
     private var isSwift: Bool { group.queue == Execution.functionQueue }
+    private var isStandalone: Bool { group.section.kind == .activity }
     private var type: String { Self.short(group.type) }
     private var queue: String { "\"\(Self.short(group.queue))\"" }
     private var name: String { Self.short(wait?.name ?? group.activity) }
@@ -113,12 +114,14 @@ struct Explanation {
         case .noWorker:
             let start = "Start a worker for this queue. If one runs, check its address, namespace and role."
             return similarQueue == nil
-                ? start : "If the name is a mistake, correct it and start these workflows again. " + start
+                ? start
+                : "If the name is a mistake, correct it and start these \(isStandalone ? "activities" : "workflows") again. "
+                    + start
         case .workflowTaskFails: return remedyForCode
         case .activityFails where isSwift: return "Mend what the step depends on. It is tried again by itself."
         case .activityFails:
             return group.cause == Wait.unknownType
-                ? "Register the activity with the workers of \(queue), or correct its name in the workflow."
+                ? "Register the activity with the workers of \(queue), or correct its name \(isStandalone ? "where it is started" : "in the workflow")."
                 : "Mend the activity or what it depends on. It is tried again by itself; you can also pause it."
         case .backlog:
             return isBusy

@@ -23,10 +23,13 @@ extension WaitSurvey {
         let problems = groupedProblems
         for entries in problems.prefix(Self.problemCountMax) { overview.problems.append(try problem(entries, names)) }
         overview.omittedProblemCount = UInt32(problems.count - overview.problems.count)
-        overview.stuckCount = problems.reduce(0) { $0 + Self.count($1) }
+        let ofWorkflows = entries.filter { $0.group.section.kind == .workflow }
+        let ofActivities = entries.filter { $0.group.section.kind == .activity }
+        overview.stuckCount = Self.count(ofWorkflows.filter(\.reason.isStuck))
+        overview.stuckActivityCount = Self.count(ofActivities.filter(\.reason.isStuck))
         overview.waiting = WaitReason.all.filter { !$0.isStuck }.map { reason in
             WaitCount(
-                reason: reason, count: Self.count(entries.filter { $0.reason == reason }),
+                reason: reason, count: Self.count(ofWorkflows.filter { $0.reason == reason }),
                 query: Explanation.query([reason]))
         }.filter { $0.count > 0 }
         let types = try typeReports(names)
@@ -35,6 +38,8 @@ extension WaitSurvey {
         for namespace in names.keys {
             let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
             overview.runningCount += UInt64(clamping: try database.number(sql, .integer(Int64(namespace))))
+            let section = RunKind.activity.section(of: namespace)
+            overview.runningActivityCount += UInt64(clamping: try database.number(sql, .integer(Int64(section))))
         }
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
@@ -46,12 +51,20 @@ extension WaitSurvey {
     }
 
     private static func verdict(_ overview: GetOverviewResponse, problemCount: Int) -> String {
-        func workflows(_ count: UInt64) -> String { count == 1 ? "1 workflow is" : "\(count) workflows are" }
-        guard problemCount == 0 else {
-            return "\(workflows(overview.stuckCount)) stuck\(problemCount == 1 ? "" : ", for \(problemCount) reasons")."
+        func subject(_ workflows: UInt64, _ activities: UInt64) -> String {
+            let parts = [(workflows, "workflow", "workflows"), (activities, "activity", "activities")].filter {
+                $0.0 > 0
+            }
+            let names = parts.map { "\($0.0) \($0.0 == 1 ? $0.1 : $0.2)" }.joined(separator: " and ")
+            return names + (workflows &+ activities == 1 ? " is" : " are")
         }
-        return overview.runningCount == 0
-            ? "No workflow is running." : "\(workflows(overview.runningCount)) running, and none is stuck."
+        guard problemCount == 0 else {
+            return subject(overview.stuckCount, overview.stuckActivityCount)
+                + " stuck\(problemCount == 1 ? "" : ", for \(problemCount) reasons")."
+        }
+        return overview.runningCount == 0 && overview.runningActivityCount == 0
+            ? "No workflow is running."
+            : "\(subject(overview.runningCount, overview.runningActivityCount)) running, and none is stuck."
     }
 
     /// The largest first; each with its oldest group first.
@@ -61,7 +74,7 @@ extension WaitSurvey {
         }
         var (places, problems): ([UTF8Key: Int], [[Entry]]) = ([:], [])
         for entry in stuck {
-            let key = UTF8Key("\(entry.group.namespace) \(Explanation.query(entry.group, entry.reason))")
+            let key = UTF8Key("\(entry.group.section) \(Explanation.query(entry.group, entry.reason))")
             if let place = places[key] {
                 problems[place].append(entry)
             } else {
@@ -89,6 +102,7 @@ extension WaitSurvey {
             taskQueue: group.queue, similarTaskQueue: explanation.similarQueue ?? "",
             activityType: QueueName(group).isForActivities ? wait?.name ?? "" : "", cause: group.cause,
             failureMessage: wait?.message ?? "", attempt: wait?.attempt ?? 0, buildID: wait?.buildID ?? "",
+            isOfActivities: group.section.kind == .activity,
             workflowID: run?.request.workflowID ?? "", runID: run?.state.runID ?? "")
     }
 
@@ -109,7 +123,7 @@ extension WaitSurvey {
                 &reports[key, default: TypeReport(namespace: name, type: type, endedCounts: zeros, failedCounts: zeros)]
             )
         }
-        for entry in entries where entry.reason.isStuck {
+        for entry in entries where entry.reason.isStuck && entry.group.section.kind == .workflow {
             change(Int64(entry.group.namespace), entry.group.type) {
                 $0.stuckCount += UInt64(clamping: entry.group.count)
             }

@@ -56,13 +56,14 @@ final class ProblemWatch: GroupService {
     }
 
     private func log(_ overview: GetOverviewResponse, _ node: NodeContext) {
-        let keys = overview.problems.map { UTF8Key("\($0.namespace) \($0.query)") }
+        let keys = overview.problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.isOfActivities)") }
         // A problem may only have become smaller than the ones that are listed.
         if overview.omittedProblemCount == 0 {
             for key in logged.keys.ordered().filter({ !keys.contains($0) }).prefix(Self.lineCountMax) {
                 guard let problem = logged.removeValue(forKey: key) else { continue }
                 node.log(
-                    .warning, "workflows are no longer stuck",
+                    .warning,
+                    problem.isOfActivities ? "activities are no longer stuck" : "workflows are no longer stuck",
                     [
                         "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
                         "query": "\(problem.query)",
@@ -73,7 +74,7 @@ final class ProblemWatch: GroupService {
         for (key, problem) in new.prefix(Self.lineCountMax) where logged.count < 10 * WaitSurvey.problemCountMax {
             logged[key] = problem
             node.log(
-                .warning, "workflows are stuck",
+                .warning, problem.isOfActivities ? "activities are stuck" : "workflows are stuck",
                 [
                     "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
                     "count": "\(problem.count)",

@@ -35,10 +35,10 @@ struct WaitSurvey {
         let last = Wait.Kind.activityFails.rawValue
         for kinds in ["kind <= \(last)", "kind > \(last)"] {
             let end = entries.count + Self.groupCountMax
-            for namespace in namespaces where entries.count < end {
+            for section in namespaces.flatMap(RunKind.sections) where entries.count < end {
                 try database.each(
                     "SELECT \(WaitGroup.columns) FROM wait_groups WHERE namespace = ? AND \(kinds) ORDER BY count DESC LIMIT ?",
-                    [.integer(Int64(namespace)), .integer(Int64(end - entries.count))]
+                    [.integer(Int64(section)), .integer(Int64(end - entries.count))]
                 ) {
                     let group = WaitGroup($0)
                     entries.append(Entry(group: group, reason: WaitReason(group.kind)))
@@ -52,7 +52,7 @@ struct WaitSurvey {
     }
 
     private func oldest(of group: WaitGroup) throws(StorageError) -> (Int64, LogIndex)? {
-        let key: [StateValue] = [.integer(Int64(group.namespace)), .integer(group.id)]
+        let key: [StateValue] = [.integer(Int64(group.section)), .integer(group.id)]
         func first(_ index: String, _ rest: String) throws(StorageError) -> (Int64, LogIndex)? {
             try database.first(
                 "SELECT since_ms, run FROM run_waits INDEXED BY \(index) WHERE namespace = ? AND wait = ? \(rest) LIMIT 1",

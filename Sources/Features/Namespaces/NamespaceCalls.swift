@@ -88,7 +88,11 @@ struct NamespaceCalls {
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
                     reportedProblemsSearchAttribute: workflows.engine.rules.level >= Version.rulesLevel,
                     workflowPause: workflows.engine.rules.level >= Version.rulesLevel,
-                    workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel),
+                    standaloneActivities: workflows.engine.rules.readsStore,
+                    workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel,
+                    standaloneActivityStartDelay: workflows.engine.rules.readsStore,
+                    standaloneActivityBatchOperations: workflows.engine.rules.readsStore,
+                    standaloneActivityOperatorCommands: workflows.engine.rules.readsStore),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),
                     memoSizeLimitError: Int64(Validation.payloadByteCountMax)),

@@ -62,7 +62,7 @@ enum AttributeIndex: RunIndex {
                 try database.execute(
                     "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", run, .text(name),
                     .integer(form.rawValue), value,
-                    .integer(Int64(new.namespace)), end)
+                    .integer(Int64(new.section)), end)
             }
         }
     }

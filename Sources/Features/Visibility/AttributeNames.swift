@@ -30,6 +30,16 @@ enum Column: String, CaseIterable, Sendable {
     }
 }
 
+extension RunKind {
+    /// What filters call the columns for runs of this kind, besides the names that they have for workflows.
+    var columns: [String: Column] {
+        switch self {
+        case .workflow: [:]
+        case .activity: ["ActivityId": .workflowID, "ActivityType": .type]
+        }
+    }
+}
+
 /// What a name in a filter means.
 enum Attribute {
     case column(Column)
@@ -64,23 +74,26 @@ struct AttributeNames {
     private static let checkedNameCountMax = 10
 
     private let registered: SearchAttributeTypes
+    private let columns: [String: Column]
     private var used: Set<String> = []
     /// For an unknown name, the known one that it resembles.
     private var suggestions: [String: String] = [:]
 
     /// Asks the store about the names of the filter that are neither built in nor registered.
     init(
-        of filter: FilterSyntax, registered: SearchAttributeTypes, namespace: Namespace.Number,
+        of filter: FilterSyntax, registered: SearchAttributeTypes, namespace: RunSection,
         _ database: StateDatabase
     ) throws(StorageError) {
-        self.registered = registered
+        (self.registered, columns) = (registered, namespace.kind.columns)
         var unknown: [String] = []
         for name in filter.root.terms.map(\.name) where registered[name] == nil && Self.system[name] == nil {
+            guard columns[name] == nil else { continue }
             if try AttributeIndex.has(name, in: namespace, database) { used.insert(name) } else { unknown.append(name) }
         }
         guard !unknown.isEmpty else { return }
         let known =
             Self.system.keys.ordered() + WaitColumn.allCases.map(\.rawValue) + registered.keys.ordered()
+            + columns.keys.ordered()
             + (try AttributeIndex.names(in: namespace, database))
         for name in unknown.prefix(Self.checkedNameCountMax) {
             suggestions[name] = name.closest(among: known, mistakeCountMax: min(name.utf8.count / 5, 2))
@@ -88,7 +101,7 @@ struct AttributeNames {
     }
 
     func attribute(_ name: String) throws(FilterProblem) -> Attribute {
-        if let column = Column(rawValue: name) { return .column(column) }
+        if let column = Column(rawValue: name) ?? columns[name] { return .column(column) }
         if let type = registered[name] ?? Self.predefined[name] { return .custom(name, type) }
         if Self.unmaintained[name] != nil {
             throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")

@@ -6,17 +6,19 @@ extension RunSearch {
     private static let running: Int64 = 1
     private static let paused: Int64 = 8
 
+    private var pausedKind: Int64 { (scope.namespace.kind == .activity ? Wait.Kind.paused : .workflowPaused).rawValue }
+
     /// Makes the comparisons of the status tell paused runs from running ones.
     func tellingPauses(in condition: Condition) throws(StorageError) -> Condition {
         guard condition.terms.contains(where: Self.separatesPauses), try hasPausedRuns() else { return condition }
-        return Self.tellingPauses(in: condition)
+        return withPauses(in: condition)
     }
 
     /// As `count`, with the paused runs under their own status.
     func countWithPauses(_ condition: Condition) throws(StorageError) -> [Int64: Int64] {
         var counts = try count(condition)
         guard counts[Self.running] != nil, try hasPausedRuns() else { return counts }
-        let pausedCount = try count(.all(condition.conjuncts + [Self.openRuns(isPaused: true)]))[Self.running] ?? 0
+        let pausedCount = try count(.all(condition.conjuncts + [openRuns(isPaused: true)]))[Self.running] ?? 0
         counts[Self.running, default: 0] -= pausedCount
         counts[Self.paused] = pausedCount
         return counts.filter { $0.value > 0 }
@@ -25,7 +27,7 @@ extension RunSearch {
     private func hasPausedRuns() throws(StorageError) -> Bool {
         try database.number(
             "SELECT 1 FROM wait_groups WHERE namespace = ? AND kind = ? LIMIT 1", .integer(namespace),
-            .integer(Wait.Kind.workflowPaused.rawValue)) == 1
+            .integer(pausedKind)) == 1
     }
 
     private static func separatesPauses(_ term: Term) -> Bool {
@@ -33,19 +35,18 @@ extension RunSearch {
         return term.statuses.contains(running) != term.statuses.contains(paused)
     }
 
-    private static func openRuns(isPaused: Bool) -> Condition {
-        let kind = Wait.Kind.workflowPaused.rawValue
-        return .term(Term(subject: .wait(isPaused ? "g.kind = \(kind)" : "g.kind != \(kind)")))
+    private func openRuns(isPaused: Bool) -> Condition {
+        .term(Term(subject: .wait(isPaused ? "g.kind = \(pausedKind)" : "g.kind != \(pausedKind)")))
     }
 
-    private static func tellingPauses(in condition: Condition) -> Condition {
+    private func withPauses(in condition: Condition) -> Condition {
         switch condition {
-        case .all(let parts): return .all(parts.map { tellingPauses(in: $0) })
-        case .any(let parts): return .any(parts.map { tellingPauses(in: $0) })
+        case .all(let parts): return .all(parts.map { withPauses(in: $0) })
+        case .any(let parts): return .any(parts.map { withPauses(in: $0) })
         case .term(let term):
-            guard separatesPauses(term) else { return condition }
-            let open = openRuns(isPaused: term.statuses.contains(paused))
-            let ended = term.statuses.filter { $0 != running && $0 != paused }
+            guard Self.separatesPauses(term) else { return condition }
+            let open = openRuns(isPaused: term.statuses.contains(Self.paused))
+            let ended = term.statuses.filter { $0 != Self.running && $0 != Self.paused }
             return ended.isEmpty ? open : .any([open, .column(.status, .oneOf(ended.map(StateValue.integer)))])
         }
     }

@@ -6,7 +6,8 @@ import RaftoralWorkflows
 
 /// What the loop knows of a namespace, for a query on another thread.
 struct SearchScope: Sendable {
-    var namespace: Namespace.Number
+    /// With the kind of runs that the query is for.
+    var namespace: RunSection
     /// Runs that ended before this time count as absent.
     var expiryMilliseconds: Int64
     var registered: SearchAttributeTypes
@@ -44,7 +45,7 @@ struct RunSearch {
         let names = try AttributeNames(of: filter, registered: scope.registered, namespace: scope.namespace, database)
         var stuck = StuckGroups()
         if let pollers = scope.pollers {
-            stuck = StuckGroups(try WaitSurvey(of: [scope.namespace], pollers, group: scope.group, database))
+            stuck = StuckGroups(try WaitSurvey(of: [scope.namespace.namespace], pollers, group: scope.group, database))
         }
         let result = Result { () throws(FilterProblem) in try Condition(filter, stuck: stuck, names.attribute) }
         guard case .success(let condition) = result else { return result }

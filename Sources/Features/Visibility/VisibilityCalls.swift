@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
@@ -9,6 +10,8 @@ import RaftoralWorkflows
 /// The calls that list and count runs. The loop only reads their filters: queries, decoding and encoding run on a reader's thread.
 struct VisibilityCalls {
     let workflows: Workflows
+    /// Of the runs that it lists and counts.
+    var kind = RunKind.workflow
 
     /// Runs on one page of a list of Temporal's API.
     private static let pageSizeMax = 1_000
@@ -38,10 +41,11 @@ struct VisibilityCalls {
     }
 
     /// Answers with one page of the runs that match. The responses of all list calls have the same fields.
+    /// - Parameter row: encodes what the list says of one run.
     func list(
         _ filter: FilterSyntax = FilterSyntax(), and others: [Condition] = [], in namespace: String, pageSize: Int32,
-        token: [UInt8],
-        for call: any ServiceCall
+        token: [UInt8], for call: any ServiceCall,
+        row: @escaping @Sendable (Execution) -> [UInt8] = { $0.info.encoded() }
     ) {
         let limit = pageSize > 0 ? min(Int(pageSize), Self.pageSizeMax) : Self.pageSizeMax
         let position = ListPosition(token: token)
@@ -50,22 +54,25 @@ struct VisibilityCalls {
                 .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
         }
         search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
-            var (found, byteCount): ([Temporal.WorkflowExecutionInfo], Int) = ([], 0)
+            var (page, count) = (ProtobufWriter(), 0)
             let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
                 run, _ in
-                let info = run.info
-                found.append(info)
-                byteCount += info.approximateByteCount
-                return found.count < limit && byteCount <= Self.pageByteCount
+                page.bytes(1, row(run))
+                count += 1
+                return count < limit && page.bytes.count <= Self.pageByteCount
             }
-            return Temporal.ListWorkflowExecutionsResponse(executions: found, nextPageToken: next?.encoded() ?? [])
-                .encoded()
+            return page.bytes + Temporal.ListWorkflowExecutionsResponse(nextPageToken: next?.encoded() ?? []).encoded()
         }
     }
 
     func countWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.CountWorkflowExecutionsRequest) {
-        guard let filter = filter(request.query, call) else { return }
-        search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+        count(request.query, in: request.namespaceName, for: call)
+    }
+
+    /// The responses of all count calls have the same fields.
+    func count(_ query: String, in namespace: String, for call: any ServiceCall) {
+        guard let filter = filter(query, call) else { return }
+        search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
             let counts = try filter.isGroupedByStatus ? search.countWithPauses(condition) : search.count(condition)
             var response = Temporal.CountWorkflowExecutionsResponse(count: counts.values.reduce(0, +))
             guard filter.isGroupedByStatus else { return response.encoded() }
@@ -97,7 +104,8 @@ struct VisibilityCalls {
             let engine = workflows.engine
             guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
             let scope = SearchScope(
-                namespace: namespace.number, expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
+                namespace: kind.section(of: namespace.number),
+                expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
                 registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers)
             workflows.runs.scan(for: call) { database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
@@ -133,14 +141,5 @@ struct VisibilityCalls {
             call.fail(.invalidArgument, error.message)
             return nil
         }
-    }
-}
-
-extension Temporal.WorkflowExecutionInfo {
-    fileprivate var approximateByteCount: Int {
-        let names = [
-            execution?.workflowID, parentExecution?.workflowID, rootExecution?.workflowID, type?.name, taskQueue,
-        ]
-        return names.reduce(256 + memo.count + searchAttributes.count) { $0 + ($1?.utf8.count ?? 0) }
     }
 }

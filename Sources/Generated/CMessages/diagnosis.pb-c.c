@@ -1048,7 +1048,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[18] =
 {
   {
     "health",
@@ -1242,6 +1242,30 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "running_activity_count",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, running_activity_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stuck_activity_count",
+    71,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, stuck_activity_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
@@ -1253,18 +1277,21 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   7,   /* field[7] = omitted_type_count */
   3,   /* field[3] = problems */
   15,   /* field[15] = role */
+  16,   /* field[16] = running_activity_count */
   8,   /* field[8] = running_count */
   12,   /* field[12] = state_milliseconds */
+  17,   /* field[17] = stuck_activity_count */
   9,   /* field[9] = stuck_count */
   10,   /* field[10] = stuck_query */
   6,   /* field[6] = types */
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 70, 16 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -1274,14 +1301,14 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  16,
+  18,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  1,  raftoral__get_overview_response__number_ranges,
+  2,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[18] =
 {
   {
     "reason",
@@ -1487,6 +1514,18 @@ static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[17] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_of_activities",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Problem, is_of_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__problem__field_indices_by_name[] = {
   10,   /* field[10] = activity_type */
@@ -1495,6 +1534,7 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   11,   /* field[11] = cause */
   2,   /* field[2] = count */
   12,   /* field[12] = failure_message */
+  17,   /* field[17] = is_of_activities */
   1,   /* field[1] = namespace */
   6,   /* field[6] = query */
   0,   /* field[0] = reason */
@@ -1507,10 +1547,11 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   15,   /* field[15] = workflow_id */
   7,   /* field[7] = workflow_types */
 };
-static const ProtobufCIntRange raftoral__problem__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__problem__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 17 }
+  { 70, 17 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raftoral__problem__descriptor =
 {
@@ -1520,10 +1561,10 @@ const ProtobufCMessageDescriptor raftoral__problem__descriptor =
   "Raftoral__Problem",
   "raftoral",
   sizeof(Raftoral__Problem),
-  17,
+  18,
   raftoral__problem__field_descriptors,
   raftoral__problem__field_indices_by_name,
-  1,  raftoral__problem__number_ranges,
+  2,  raftoral__problem__number_ranges,
   (ProtobufCMessageInit) raftoral__problem__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -52,7 +52,142 @@ void   temporal__api__activity__v1__activity_options__free_unpacked
   assert(message->base.descriptor == &temporal__api__activity__v1__activity_options__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_options__field_descriptors[7] =
+void   temporal__api__activity__v1__activity_execution_outcome__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome         *message)
+{
+  static const Temporal__Api__Activity__V1__ActivityExecutionOutcome init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__INIT;
+  *message = init_value;
+}
+size_t temporal__api__activity__v1__activity_execution_outcome__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__activity__v1__activity_execution_outcome__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__activity__v1__activity_execution_outcome__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Activity__V1__ActivityExecutionOutcome *
+       temporal__api__activity__v1__activity_execution_outcome__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Activity__V1__ActivityExecutionOutcome *)
+     protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_outcome__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__activity__v1__activity_execution_outcome__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_outcome__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__activity__v1__activity_execution_info__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionInfo         *message)
+{
+  static const Temporal__Api__Activity__V1__ActivityExecutionInfo init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__activity__v1__activity_execution_info__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__activity__v1__activity_execution_info__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__activity__v1__activity_execution_info__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Activity__V1__ActivityExecutionInfo *
+       temporal__api__activity__v1__activity_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Activity__V1__ActivityExecutionInfo *)
+     protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__activity__v1__activity_execution_info__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__activity__v1__activity_execution_list_info__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo         *message)
+{
+  static const Temporal__Api__Activity__V1__ActivityExecutionListInfo init_value = TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_LIST_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__activity__v1__activity_execution_list_info__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__activity__v1__activity_execution_list_info__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__activity__v1__activity_execution_list_info__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Activity__V1__ActivityExecutionListInfo *
+       temporal__api__activity__v1__activity_execution_list_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Activity__V1__ActivityExecutionListInfo *)
+     protobuf_c_message_unpack (&temporal__api__activity__v1__activity_execution_list_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__activity__v1__activity_execution_list_info__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_options__field_descriptors[8] =
 {
   {
     "task_queue",
@@ -138,6 +273,18 @@ static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_opti
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "start_delay",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityOptions, start_delay),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__activity__v1__activity_options__field_indices_by_name[] = {
   4,   /* field[4] = heartbeat_timeout */
@@ -145,13 +292,14 @@ static const unsigned temporal__api__activity__v1__activity_options__field_indic
   5,   /* field[5] = retry_policy */
   1,   /* field[1] = schedule_to_close_timeout */
   2,   /* field[2] = schedule_to_start_timeout */
+  7,   /* field[7] = start_delay */
   3,   /* field[3] = start_to_close_timeout */
   0,   /* field[0] = task_queue */
 };
 static const ProtobufCIntRange temporal__api__activity__v1__activity_options__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_options__descriptor =
 {
@@ -161,10 +309,713 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_options__
   "Temporal__Api__Activity__V1__ActivityOptions",
   "temporal.api.activity.v1",
   sizeof(Temporal__Api__Activity__V1__ActivityOptions),
-  7,
+  8,
   temporal__api__activity__v1__activity_options__field_descriptors,
   temporal__api__activity__v1__activity_options__field_indices_by_name,
   1,  temporal__api__activity__v1__activity_options__number_ranges,
   (ProtobufCMessageInit) temporal__api__activity__v1__activity_options__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_outcome__field_descriptors[3] =
+{
+  {
+    "result",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionOutcome, value_case),
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionOutcome, result),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionOutcome, value_case),
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionOutcome, failure),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_state",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionOutcome, retry_state),
+    &temporal__api__enums__v1__retry_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__activity__v1__activity_execution_outcome__field_indices_by_name[] = {
+  1,   /* field[1] = failure */
+  0,   /* field[0] = result */
+  2,   /* field[2] = retry_state */
+};
+static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_outcome__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_outcome__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.ActivityExecutionOutcome",
+  "ActivityExecutionOutcome",
+  "Temporal__Api__Activity__V1__ActivityExecutionOutcome",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__ActivityExecutionOutcome),
+  3,
+  temporal__api__activity__v1__activity_execution_outcome__field_descriptors,
+  temporal__api__activity__v1__activity_execution_outcome__field_indices_by_name,
+  1,  temporal__api__activity__v1__activity_execution_outcome__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_outcome__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_info__field_descriptors[34] =
+{
+  {
+    "activity_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, activity_type),
+    &temporal__api__common__v1__activity_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, status),
+    &temporal__api__enums__v1__activity_execution_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_state",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, run_state),
+    &temporal__api__enums__v1__pending_activity_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_close_timeout",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, schedule_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_start_timeout",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, schedule_to_start_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_to_close_timeout",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, start_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heartbeat_timeout",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, heartbeat_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_policy",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, retry_policy),
+    &temporal__api__common__v1__retry_policy__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heartbeat_details",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, heartbeat_details),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_heartbeat_time",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_heartbeat_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_started_time",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_started_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_duration",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, execution_duration),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_time",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expiration_time",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, expiration_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "close_time",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, close_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_failure",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_worker_identity",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_worker_identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "current_retry_interval",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, current_retry_interval),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state_transition_count",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, state_transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    29,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, search_attributes),
+    &temporal__api__common__v1__search_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "user_metadata",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, user_metadata),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "canceled_reason",
+    32,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, canceled_reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    33,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, n_links),
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_heartbeat_count",
+    34,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, total_heartbeat_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_delay",
+    37,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, start_delay),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_time",
+    38,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, execution_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__activity__v1__activity_execution_info__field_indices_by_name[] = {
+  0,   /* field[0] = activity_id */
+  2,   /* field[2] = activity_type */
+  14,   /* field[14] = attempt */
+  29,   /* field[29] = canceled_reason */
+  18,   /* field[18] = close_time */
+  21,   /* field[21] = current_retry_interval */
+  15,   /* field[15] = execution_duration */
+  33,   /* field[33] = execution_time */
+  17,   /* field[17] = expiration_time */
+  27,   /* field[27] = header */
+  11,   /* field[11] = heartbeat_details */
+  9,   /* field[9] = heartbeat_timeout */
+  22,   /* field[22] = last_attempt_complete_time */
+  19,   /* field[19] = last_failure */
+  12,   /* field[12] = last_heartbeat_time */
+  13,   /* field[13] = last_started_time */
+  20,   /* field[20] = last_worker_identity */
+  30,   /* field[30] = links */
+  23,   /* field[23] = next_attempt_schedule_time */
+  24,   /* field[24] = priority */
+  10,   /* field[10] = retry_policy */
+  1,   /* field[1] = run_id */
+  4,   /* field[4] = run_state */
+  16,   /* field[16] = schedule_time */
+  6,   /* field[6] = schedule_to_close_timeout */
+  7,   /* field[7] = schedule_to_start_timeout */
+  26,   /* field[26] = search_attributes */
+  32,   /* field[32] = start_delay */
+  8,   /* field[8] = start_to_close_timeout */
+  25,   /* field[25] = state_transition_count */
+  3,   /* field[3] = status */
+  5,   /* field[5] = task_queue */
+  31,   /* field[31] = total_heartbeat_count */
+  28,   /* field[28] = user_metadata */
+};
+static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_info__number_ranges[4 + 1] =
+{
+  { 1, 0 },
+  { 26, 24 },
+  { 29, 26 },
+  { 37, 32 },
+  { 0, 34 }
+};
+const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.ActivityExecutionInfo",
+  "ActivityExecutionInfo",
+  "Temporal__Api__Activity__V1__ActivityExecutionInfo",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__ActivityExecutionInfo),
+  34,
+  temporal__api__activity__v1__activity_execution_info__field_descriptors,
+  temporal__api__activity__v1__activity_execution_info__field_indices_by_name,
+  4,  temporal__api__activity__v1__activity_execution_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_list_info__field_descriptors[11] =
+{
+  {
+    "activity_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, activity_type),
+    &temporal__api__common__v1__activity_type__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "close_time",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, close_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, status),
+    &temporal__api__enums__v1__activity_execution_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, search_attributes),
+    &temporal__api__common__v1__search_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state_transition_count",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, state_transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_duration",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, execution_duration),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_time",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionListInfo, execution_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__activity__v1__activity_execution_list_info__field_indices_by_name[] = {
+  0,   /* field[0] = activity_id */
+  2,   /* field[2] = activity_type */
+  4,   /* field[4] = close_time */
+  9,   /* field[9] = execution_duration */
+  10,   /* field[10] = execution_time */
+  1,   /* field[1] = run_id */
+  3,   /* field[3] = schedule_time */
+  6,   /* field[6] = search_attributes */
+  8,   /* field[8] = state_transition_count */
+  5,   /* field[5] = status */
+  7,   /* field[7] = task_queue */
+};
+static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_list_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 11, 9 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_list_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.ActivityExecutionListInfo",
+  "ActivityExecutionListInfo",
+  "Temporal__Api__Activity__V1__ActivityExecutionListInfo",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__ActivityExecutionListInfo),
+  11,
+  temporal__api__activity__v1__activity_execution_list_info__field_descriptors,
+  temporal__api__activity__v1__activity_execution_list_info__field_indices_by_name,
+  2,  temporal__api__activity__v1__activity_execution_list_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_list_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -97,6 +97,141 @@ void   temporal__api__batch__v1__batch_operation_termination__free_unpacked
   assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_termination__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__batch__v1__batch_operation_cancel_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities         *message)
+{
+  static const Temporal__Api__Batch__V1__BatchOperationCancelActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_CANCEL_ACTIVITIES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Batch__V1__BatchOperationCancelActivities *
+       temporal__api__batch__v1__batch_operation_cancel_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Batch__V1__BatchOperationCancelActivities *)
+     protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_cancel_activities__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__batch__v1__batch_operation_cancel_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__batch__v1__batch_operation_terminate_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities         *message)
+{
+  static const Temporal__Api__Batch__V1__BatchOperationTerminateActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_TERMINATE_ACTIVITIES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Batch__V1__BatchOperationTerminateActivities *
+       temporal__api__batch__v1__batch_operation_terminate_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Batch__V1__BatchOperationTerminateActivities *)
+     protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_terminate_activities__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__batch__v1__batch_operation_terminate_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__batch__v1__batch_operation_delete_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities         *message)
+{
+  static const Temporal__Api__Batch__V1__BatchOperationDeleteActivities init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_DELETE_ACTIVITIES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__batch__v1__batch_operation_delete_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__batch__v1__batch_operation_delete_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__batch__v1__batch_operation_delete_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Batch__V1__BatchOperationDeleteActivities *
+       temporal__api__batch__v1__batch_operation_delete_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Batch__V1__BatchOperationDeleteActivities *)
+     protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_delete_activities__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__batch__v1__batch_operation_delete_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_delete_activities__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__batch__v1__batch_operation_signal__init
                      (Temporal__Api__Batch__V1__BatchOperationSignal         *message)
 {
@@ -551,6 +686,126 @@ const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_termi
   temporal__api__batch__v1__batch_operation_termination__field_indices_by_name,
   1,  temporal__api__batch__v1__batch_operation_termination__number_ranges,
   (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_termination__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_cancel_activities__field_descriptors[2] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationCancelActivities, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationCancelActivities, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__batch__v1__batch_operation_cancel_activities__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange temporal__api__batch__v1__batch_operation_cancel_activities__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_cancel_activities__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.batch.v1.BatchOperationCancelActivities",
+  "BatchOperationCancelActivities",
+  "Temporal__Api__Batch__V1__BatchOperationCancelActivities",
+  "temporal.api.batch.v1",
+  sizeof(Temporal__Api__Batch__V1__BatchOperationCancelActivities),
+  2,
+  temporal__api__batch__v1__batch_operation_cancel_activities__field_descriptors,
+  temporal__api__batch__v1__batch_operation_cancel_activities__field_indices_by_name,
+  1,  temporal__api__batch__v1__batch_operation_cancel_activities__number_ranges,
+  (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_cancel_activities__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_terminate_activities__field_descriptors[2] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationTerminateActivities, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationTerminateActivities, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__batch__v1__batch_operation_terminate_activities__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  1,   /* field[1] = reason */
+};
+static const ProtobufCIntRange temporal__api__batch__v1__batch_operation_terminate_activities__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_terminate_activities__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.batch.v1.BatchOperationTerminateActivities",
+  "BatchOperationTerminateActivities",
+  "Temporal__Api__Batch__V1__BatchOperationTerminateActivities",
+  "temporal.api.batch.v1",
+  sizeof(Temporal__Api__Batch__V1__BatchOperationTerminateActivities),
+  2,
+  temporal__api__batch__v1__batch_operation_terminate_activities__field_descriptors,
+  temporal__api__batch__v1__batch_operation_terminate_activities__field_indices_by_name,
+  1,  temporal__api__batch__v1__batch_operation_terminate_activities__number_ranges,
+  (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_terminate_activities__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__batch__v1__batch_operation_delete_activities__field_descriptors NULL
+#define temporal__api__batch__v1__batch_operation_delete_activities__field_indices_by_name NULL
+#define temporal__api__batch__v1__batch_operation_delete_activities__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_delete_activities__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.batch.v1.BatchOperationDeleteActivities",
+  "BatchOperationDeleteActivities",
+  "Temporal__Api__Batch__V1__BatchOperationDeleteActivities",
+  "temporal.api.batch.v1",
+  sizeof(Temporal__Api__Batch__V1__BatchOperationDeleteActivities),
+  0,
+  temporal__api__batch__v1__batch_operation_delete_activities__field_descriptors,
+  temporal__api__batch__v1__batch_operation_delete_activities__field_indices_by_name,
+  0,  temporal__api__batch__v1__batch_operation_delete_activities__number_ranges,
+  (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_delete_activities__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_signal__field_descriptors[4] =

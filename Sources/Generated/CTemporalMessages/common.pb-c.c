@@ -808,16 +808,16 @@ void   temporal__api__common__v1__link__workflow_event__init
   static const Temporal__Api__Common__V1__Link__WorkflowEvent init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW_EVENT__INIT;
   *message = init_value;
 }
-void   temporal__api__common__v1__link__workflow__init
-                     (Temporal__Api__Common__V1__Link__Workflow         *message)
-{
-  static const Temporal__Api__Common__V1__Link__Workflow init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW__INIT;
-  *message = init_value;
-}
 void   temporal__api__common__v1__link__activity__init
                      (Temporal__Api__Common__V1__Link__Activity         *message)
 {
   static const Temporal__Api__Common__V1__Link__Activity init_value = TEMPORAL__API__COMMON__V1__LINK__ACTIVITY__INIT;
+  *message = init_value;
+}
+void   temporal__api__common__v1__link__workflow__init
+                     (Temporal__Api__Common__V1__Link__Workflow         *message)
+{
+  static const Temporal__Api__Common__V1__Link__Workflow init_value = TEMPORAL__API__COMMON__V1__LINK__WORKFLOW__INIT;
   *message = init_value;
 }
 void   temporal__api__common__v1__link__nexus_operation__init
@@ -2182,6 +2182,70 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event
   (ProtobufCMessageInit) temporal__api__common__v1__link__workflow_event__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor temporal__api__common__v1__link__activity__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__Link__Activity, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__link__activity__field_indices_by_name[] = {
+  1,   /* field[1] = activity_id */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = run_id */
+};
+static const ProtobufCIntRange temporal__api__common__v1__link__activity__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__link__activity__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.Link.Activity",
+  "Activity",
+  "Temporal__Api__Common__V1__Link__Activity",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__Link__Activity),
+  3,
+  temporal__api__common__v1__link__activity__field_descriptors,
+  temporal__api__common__v1__link__activity__field_indices_by_name,
+  1,  temporal__api__common__v1__link__activity__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__link__activity__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor temporal__api__common__v1__link__workflow__field_descriptors[4] =
 {
   {
@@ -2257,70 +2321,6 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__desc
   temporal__api__common__v1__link__workflow__field_indices_by_name,
   1,  temporal__api__common__v1__link__workflow__number_ranges,
   (ProtobufCMessageInit) temporal__api__common__v1__link__workflow__init,
-  NULL,NULL,NULL    /* reserved[123] */
-};
-static const ProtobufCFieldDescriptor temporal__api__common__v1__link__activity__field_descriptors[3] =
-{
-  {
-    "namespace",
-    1,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Temporal__Api__Common__V1__Link__Activity, namespace_),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "activity_id",
-    2,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Temporal__Api__Common__V1__Link__Activity, activity_id),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "run_id",
-    3,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Temporal__Api__Common__V1__Link__Activity, run_id),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-};
-static const unsigned temporal__api__common__v1__link__activity__field_indices_by_name[] = {
-  1,   /* field[1] = activity_id */
-  0,   /* field[0] = namespace */
-  2,   /* field[2] = run_id */
-};
-static const ProtobufCIntRange temporal__api__common__v1__link__activity__number_ranges[1 + 1] =
-{
-  { 1, 0 },
-  { 0, 3 }
-};
-const ProtobufCMessageDescriptor temporal__api__common__v1__link__activity__descriptor =
-{
-  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
-  "temporal.api.common.v1.Link.Activity",
-  "Activity",
-  "Temporal__Api__Common__V1__Link__Activity",
-  "temporal.api.common.v1",
-  sizeof(Temporal__Api__Common__V1__Link__Activity),
-  3,
-  temporal__api__common__v1__link__activity__field_descriptors,
-  temporal__api__common__v1__link__activity__field_indices_by_name,
-  1,  temporal__api__common__v1__link__activity__number_ranges,
-  (ProtobufCMessageInit) temporal__api__common__v1__link__activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__common__v1__link__nexus_operation__field_descriptors[3] =

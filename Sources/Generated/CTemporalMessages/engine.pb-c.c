@@ -3181,7 +3181,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[50] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[54] =
 {
   {
     "start",
@@ -3712,6 +3712,54 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "start_standalone_activity",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, start_standalone_activity),
+    &raftoral__engine__start_standalone_activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_standalone_activity",
+    71,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, cancel_standalone_activity),
+    &raftoral__engine__cancel_standalone_activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "terminate_standalone_activity",
+    72,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, terminate_standalone_activity),
+    &raftoral__engine__terminate_standalone_activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_standalone_activity",
+    73,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_standalone_activity),
+    &raftoral__engine__delete_standalone_activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "put_endpoint",
     80,
     PROTOBUF_C_LABEL_NONE,
@@ -3793,25 +3841,27 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   25,   /* field[25] = announce_query */
   41,   /* field[41] = batch_step */
   2,   /* field[2] = cancel */
-  47,   /* field[47] = complete_operation */
+  45,   /* field[45] = cancel_standalone_activity */
+  51,   /* field[51] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
   31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
-  45,   /* field[45] = delete_endpoint */
+  49,   /* field[49] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
   34,   /* field[34] = delete_schedule */
+  47,   /* field[47] = delete_standalone_activity */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
-  46,   /* field[46] = end_nexus_attempt */
+  50,   /* field[50] = end_nexus_attempt */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
-  48,   /* field[48] = pause */
+  52,   /* field[52] = pause */
   16,   /* field[16] = pause_activity */
-  44,   /* field[44] = put_endpoint */
+  48,   /* field[48] = put_endpoint */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
@@ -3827,22 +3877,25 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   0,   /* field[0] = start */
   8,   /* field[8] = start_activity */
   40,   /* field[40] = start_batch */
+  44,   /* field[44] = start_standalone_activity */
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
+  46,   /* field[46] = terminate_standalone_activity */
   36,   /* field[36] = time_zone */
-  49,   /* field[49] = unpause */
+  53,   /* field[53] = unpause */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
-  { 80, 44 },
-  { 95, 48 },
-  { 0, 50 }
+  { 70, 44 },
+  { 80, 48 },
+  { 95, 52 },
+  { 0, 54 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3852,10 +3905,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  50,
+  54,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  4,  raftoral__engine__execution_command__number_ranges,
+  5,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7625,7 +7678,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[51] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[52] =
 {
   {
     "run_id",
@@ -8204,6 +8257,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "activity",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, standalone_case),
+    offsetof(Raftoral__Engine__ExecutionState, activity),
+    &raftoral__engine__standalone_activity__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "operations",
     80,
     PROTOBUF_C_LABEL_REPEATED,
@@ -8243,11 +8308,12 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
   10,   /* field[10] = activities */
+  48,   /* field[48] = activity */
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
   47,   /* field[47] = build_place */
-  49,   /* field[49] = callbacks */
+  50,   /* field[50] = callbacks */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -8265,12 +8331,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   25,   /* field[25] = last_completion_result */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
-  48,   /* field[48] = operations */
+  49,   /* field[49] = operations */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
-  50,   /* field[50] = pauses */
+  51,   /* field[51] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
@@ -8293,14 +8359,15 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   24,   /* field[24] = updates */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
   { 53, 46 },
-  { 80, 48 },
-  { 95, 50 },
-  { 0, 51 }
+  { 70, 48 },
+  { 80, 49 },
+  { 95, 51 },
+  { 0, 52 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -8310,10 +8377,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  51,
+  52,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  5,  raftoral__engine__execution_state__number_ranges,
+  6,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9816,7 +9883,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_descriptors[4] =
 {
   {
     "milliseconds",
@@ -9854,16 +9921,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__activity_pause__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keeps_deadline",
+    70,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ActivityPause, keeps_deadline),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__activity_pause__field_indices_by_name[] = {
   1,   /* field[1] = identity */
+  3,   /* field[3] = keeps_deadline */
   0,   /* field[0] = milliseconds */
   2,   /* field[2] = reason */
 };
-static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__activity_pause__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 70, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
 {
@@ -9873,10 +9954,10 @@ const ProtobufCMessageDescriptor raftoral__engine__activity_pause__descriptor =
   "Raftoral__Engine__ActivityPause",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ActivityPause),
-  3,
+  4,
   raftoral__engine__activity_pause__field_descriptors,
   raftoral__engine__activity_pause__field_indices_by_name,
-  1,  raftoral__engine__activity_pause__number_ranges,
+  2,  raftoral__engine__activity_pause__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__activity_pause__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -747,12 +747,15 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_state__d
   temporal__api__enums__v1__batch_operation_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__enum_values_by_number[9] =
+static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__enum_values_by_number[12] =
 {
   { "BATCH_OPERATION_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
   { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 7 },
   { "BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", 8 },
   { "BATCH_OPERATION_TYPE_RESET_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_RESET_ACTIVITY", 9 },
+  { "BATCH_OPERATION_TYPE_TERMINATE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_TERMINATE_ACTIVITY", 10 },
+  { "BATCH_OPERATION_TYPE_CANCEL_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_CANCEL_ACTIVITY", 11 },
+  { "BATCH_OPERATION_TYPE_DELETE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_DELETE_ACTIVITY", 12 },
   { "BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", 13 },
   { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 14 },
   { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 15 },
@@ -760,16 +763,19 @@ static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__
   { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_RESET_WORKFLOW", 17 },
 };
 static const ProtobufCIntRange temporal__api__enums__v1__batch_operation_type__value_ranges[] = {
-{0, 0},{7, 1},{13, 4},{0, 9}
+{0, 0},{7, 1},{0, 12}
 };
-static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_type__enum_values_by_name[9] =
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_type__enum_values_by_name[12] =
 {
-  { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 5 },
-  { "BATCH_OPERATION_TYPE_DELETE_WORKFLOW", 7 },
+  { "BATCH_OPERATION_TYPE_CANCEL_ACTIVITY", 5 },
+  { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 8 },
+  { "BATCH_OPERATION_TYPE_DELETE_ACTIVITY", 6 },
+  { "BATCH_OPERATION_TYPE_DELETE_WORKFLOW", 10 },
   { "BATCH_OPERATION_TYPE_RESET_ACTIVITY", 3 },
-  { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", 8 },
-  { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 6 },
-  { "BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", 4 },
+  { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", 11 },
+  { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 9 },
+  { "BATCH_OPERATION_TYPE_TERMINATE_ACTIVITY", 4 },
+  { "BATCH_OPERATION_TYPE_TERMINATE_WORKFLOW", 7 },
   { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 1 },
   { "BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
   { "BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", 2 },
@@ -781,24 +787,26 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_type__de
   "BatchOperationType",
   "Temporal__Api__Enums__V1__BatchOperationType",
   "temporal.api.enums.v1",
-  9,
+  12,
   temporal__api__enums__v1__batch_operation_type__enum_values_by_number,
-  9,
+  12,
   temporal__api__enums__v1__batch_operation_type__enum_values_by_name,
-  3,
+  2,
   temporal__api__enums__v1__batch_operation_type__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue temporal__api__enums__v1__execution_type__enum_values_by_number[2] =
+static const ProtobufCEnumValue temporal__api__enums__v1__execution_type__enum_values_by_number[3] =
 {
   { "EXECUTION_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_UNSPECIFIED", 0 },
   { "EXECUTION_TYPE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_WORKFLOW", 1 },
+  { "EXECUTION_TYPE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__EXECUTION_TYPE__EXECUTION_TYPE_ACTIVITY", 2 },
 };
 static const ProtobufCIntRange temporal__api__enums__v1__execution_type__value_ranges[] = {
-{0, 0},{0, 2}
+{0, 0},{0, 3}
 };
-static const ProtobufCEnumValueIndex temporal__api__enums__v1__execution_type__enum_values_by_name[2] =
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__execution_type__enum_values_by_name[3] =
 {
+  { "EXECUTION_TYPE_ACTIVITY", 2 },
   { "EXECUTION_TYPE_UNSPECIFIED", 0 },
   { "EXECUTION_TYPE_WORKFLOW", 1 },
 };
@@ -809,9 +817,9 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__execution_type__descript
   "ExecutionType",
   "Temporal__Api__Enums__V1__ExecutionType",
   "temporal.api.enums.v1",
-  2,
+  3,
   temporal__api__enums__v1__execution_type__enum_values_by_number,
-  2,
+  3,
   temporal__api__enums__v1__execution_type__enum_values_by_name,
   1,
   temporal__api__enums__v1__execution_type__value_ranges,
@@ -1211,6 +1219,108 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__query_result_type__descr
   temporal__api__enums__v1__query_result_type__enum_values_by_name,
   1,
   temporal__api__enums__v1__query_result_type__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__activity_execution_status__enum_values_by_number[8] =
+{
+  { "ACTIVITY_EXECUTION_STATUS_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_UNSPECIFIED", 0 },
+  { "ACTIVITY_EXECUTION_STATUS_RUNNING", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_RUNNING", 1 },
+  { "ACTIVITY_EXECUTION_STATUS_COMPLETED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_COMPLETED", 2 },
+  { "ACTIVITY_EXECUTION_STATUS_FAILED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_FAILED", 3 },
+  { "ACTIVITY_EXECUTION_STATUS_CANCELED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_CANCELED", 4 },
+  { "ACTIVITY_EXECUTION_STATUS_TERMINATED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_TERMINATED", 5 },
+  { "ACTIVITY_EXECUTION_STATUS_TIMED_OUT", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_TIMED_OUT", 6 },
+  { "ACTIVITY_EXECUTION_STATUS_PAUSED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_PAUSED", 7 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__activity_execution_status__value_ranges[] = {
+{0, 0},{0, 8}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__activity_execution_status__enum_values_by_name[8] =
+{
+  { "ACTIVITY_EXECUTION_STATUS_CANCELED", 4 },
+  { "ACTIVITY_EXECUTION_STATUS_COMPLETED", 2 },
+  { "ACTIVITY_EXECUTION_STATUS_FAILED", 3 },
+  { "ACTIVITY_EXECUTION_STATUS_PAUSED", 7 },
+  { "ACTIVITY_EXECUTION_STATUS_RUNNING", 1 },
+  { "ACTIVITY_EXECUTION_STATUS_TERMINATED", 5 },
+  { "ACTIVITY_EXECUTION_STATUS_TIMED_OUT", 6 },
+  { "ACTIVITY_EXECUTION_STATUS_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__activity_execution_status__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ActivityExecutionStatus",
+  "ActivityExecutionStatus",
+  "Temporal__Api__Enums__V1__ActivityExecutionStatus",
+  "temporal.api.enums.v1",
+  8,
+  temporal__api__enums__v1__activity_execution_status__enum_values_by_number,
+  8,
+  temporal__api__enums__v1__activity_execution_status__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__activity_execution_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__activity_id_conflict_policy__enum_values_by_number[3] =
+{
+  { "ACTIVITY_ID_CONFLICT_POLICY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_CONFLICT_POLICY__ACTIVITY_ID_CONFLICT_POLICY_UNSPECIFIED", 0 },
+  { "ACTIVITY_ID_CONFLICT_POLICY_FAIL", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_CONFLICT_POLICY__ACTIVITY_ID_CONFLICT_POLICY_FAIL", 1 },
+  { "ACTIVITY_ID_CONFLICT_POLICY_USE_EXISTING", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_CONFLICT_POLICY__ACTIVITY_ID_CONFLICT_POLICY_USE_EXISTING", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__activity_id_conflict_policy__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__activity_id_conflict_policy__enum_values_by_name[3] =
+{
+  { "ACTIVITY_ID_CONFLICT_POLICY_FAIL", 1 },
+  { "ACTIVITY_ID_CONFLICT_POLICY_UNSPECIFIED", 0 },
+  { "ACTIVITY_ID_CONFLICT_POLICY_USE_EXISTING", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__activity_id_conflict_policy__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ActivityIdConflictPolicy",
+  "ActivityIdConflictPolicy",
+  "Temporal__Api__Enums__V1__ActivityIdConflictPolicy",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__activity_id_conflict_policy__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__activity_id_conflict_policy__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__activity_id_conflict_policy__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__activity_id_reuse_policy__enum_values_by_number[4] =
+{
+  { "ACTIVITY_ID_REUSE_POLICY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_UNSPECIFIED", 0 },
+  { "ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE", 1 },
+  { "ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", 2 },
+  { "ACTIVITY_ID_REUSE_POLICY_REJECT_DUPLICATE", "TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_REJECT_DUPLICATE", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__activity_id_reuse_policy__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__activity_id_reuse_policy__enum_values_by_name[4] =
+{
+  { "ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE", 1 },
+  { "ACTIVITY_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", 2 },
+  { "ACTIVITY_ID_REUSE_POLICY_REJECT_DUPLICATE", 3 },
+  { "ACTIVITY_ID_REUSE_POLICY_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__activity_id_reuse_policy__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ActivityIdReusePolicy",
+  "ActivityIdReusePolicy",
+  "Temporal__Api__Enums__V1__ActivityIdReusePolicy",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__activity_id_reuse_policy__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__activity_id_reuse_policy__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__activity_id_reuse_policy__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue temporal__api__enums__v1__pending_activity_state__enum_values_by_number[6] =

@@ -52,6 +52,51 @@ void   temporal__api__errordetails__v1__workflow_execution_already_started_failu
   assert(message->base.descriptor == &temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__errordetails__v1__activity_execution_already_started_failure__init
+                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure         *message)
+{
+  static const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure init_value = TEMPORAL__API__ERRORDETAILS__V1__ACTIVITY_EXECUTION_ALREADY_STARTED_FAILURE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *
+       temporal__api__errordetails__v1__activity_execution_already_started_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *)
+     protobuf_c_message_unpack (&temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__errordetails__v1__activity_execution_already_started_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__errordetails__v1__query_failed_failure__init
                      (Temporal__Api__Errordetails__V1__QueryFailedFailure         *message)
 {
@@ -345,6 +390,57 @@ const ProtobufCMessageDescriptor temporal__api__errordetails__v1__workflow_execu
   temporal__api__errordetails__v1__workflow_execution_already_started_failure__field_indices_by_name,
   1,  temporal__api__errordetails__v1__workflow_execution_already_started_failure__number_ranges,
   (ProtobufCMessageInit) temporal__api__errordetails__v1__workflow_execution_already_started_failure__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__activity_execution_already_started_failure__field_descriptors[2] =
+{
+  {
+    "start_request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure, start_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__errordetails__v1__activity_execution_already_started_failure__field_indices_by_name[] = {
+  1,   /* field[1] = run_id */
+  0,   /* field[0] = start_request_id */
+};
+static const ProtobufCIntRange temporal__api__errordetails__v1__activity_execution_already_started_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure",
+  "ActivityExecutionAlreadyStartedFailure",
+  "Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure",
+  "temporal.api.errordetails.v1",
+  sizeof(Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure),
+  2,
+  temporal__api__errordetails__v1__activity_execution_already_started_failure__field_descriptors,
+  temporal__api__errordetails__v1__activity_execution_already_started_failure__field_indices_by_name,
+  1,  temporal__api__errordetails__v1__activity_execution_already_started_failure__number_ranges,
+  (ProtobufCMessageInit) temporal__api__errordetails__v1__activity_execution_already_started_failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__errordetails__v1__query_failed_failure__field_descriptors[1] =

@@ -166,7 +166,7 @@ void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[7] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[11] =
 {
   {
     "eager_workflow_start",
@@ -241,6 +241,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "standalone_activities",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, standalone_activities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_poll_complete_on_shutdown",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -252,21 +264,61 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "standalone_activity_start_delay",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, standalone_activity_start_delay),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "standalone_activity_batch_operations",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, standalone_activity_batch_operations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "standalone_activity_operator_commands",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, standalone_activity_operator_commands),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name[] = {
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
   4,   /* field[4] = reported_problems_search_attribute */
+  6,   /* field[6] = standalone_activities */
+  9,   /* field[9] = standalone_activity_batch_operations */
+  10,   /* field[10] = standalone_activity_operator_commands */
+  8,   /* field[8] = standalone_activity_start_delay */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
-  6,   /* field[6] = worker_poll_complete_on_shutdown */
+  7,   /* field[7] = worker_poll_complete_on_shutdown */
   5,   /* field[5] = workflow_pause */
 };
 static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 8, 6 },
-  { 0, 7 }
+  { 15, 8 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -276,7 +328,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  7,
+  11,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   2,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

@@ -5,11 +5,14 @@ static const raftoral_message_type google_protobuf_DoubleValue;
 static const raftoral_message_type google_protobuf_Empty;
 static const raftoral_message_type google_protobuf_FieldMask;
 static const raftoral_message_type activity_ActivityOptions;
+static const raftoral_message_type batch_BatchOperationCancelActivities;
 static const raftoral_message_type batch_BatchOperationCancellation;
+static const raftoral_message_type batch_BatchOperationDeleteActivities;
 static const raftoral_message_type batch_BatchOperationDeletion;
 static const raftoral_message_type batch_BatchOperationReset;
 static const raftoral_message_type batch_BatchOperationResetActivities;
 static const raftoral_message_type batch_BatchOperationSignal;
+static const raftoral_message_type batch_BatchOperationTerminateActivities;
 static const raftoral_message_type batch_BatchOperationTermination;
 static const raftoral_message_type batch_BatchOperationUnpauseActivities;
 static const raftoral_message_type batch_BatchOperationUpdateActivityOptions;
@@ -52,6 +55,7 @@ static const raftoral_message_type common_Link_WorkflowEvent_RequestIdReference;
 static const raftoral_message_type common_Memo;
 static const raftoral_message_type common_Memo_FieldsEntry;
 static const raftoral_message_type common_MeteringMetadata;
+static const raftoral_message_type common_OnConflictOptions;
 static const raftoral_message_type common_Payload;
 static const raftoral_message_type common_Payload_ExternalPayloadDetails;
 static const raftoral_message_type common_Payload_MetadataEntry;
@@ -173,13 +177,16 @@ static const raftoral_message_type worker_WorkerPollerInfo;
 static const raftoral_message_type worker_WorkerSlotsInfo;
 static const raftoral_message_type workflow_NewWorkflowExecutionInfo;
 static const raftoral_message_type workflow_OnConflictOptions;
+static const raftoral_message_type workflowservice_CountActivityExecutionsRequest;
 static const raftoral_message_type workflowservice_CountSchedulesRequest;
 static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_CreateScheduleRequest;
+static const raftoral_message_type workflowservice_DeleteActivityExecutionRequest;
 static const raftoral_message_type workflowservice_DeleteScheduleRequest;
 static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
+static const raftoral_message_type workflowservice_DescribeActivityExecutionRequest;
 static const raftoral_message_type workflowservice_DescribeBatchOperationRequest;
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeScheduleRequest;
@@ -193,6 +200,7 @@ static const raftoral_message_type workflowservice_GetSearchAttributesRequest;
 static const raftoral_message_type workflowservice_GetSystemInfoRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryRequest;
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest;
+static const raftoral_message_type workflowservice_ListActivityExecutionsRequest;
 static const raftoral_message_type workflowservice_ListBatchOperationsRequest;
 static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListNamespacesRequest;
@@ -206,6 +214,7 @@ static const raftoral_message_type workflowservice_PatchScheduleRequest;
 static const raftoral_message_type workflowservice_PauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_PauseActivityRequest;
 static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest;
+static const raftoral_message_type workflowservice_PollActivityExecutionRequest;
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollNexusTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollWorkflowExecutionUpdateRequest;
@@ -217,6 +226,7 @@ static const raftoral_message_type workflowservice_RecordActivityTaskHeartbeatRe
 static const raftoral_message_type workflowservice_RecordWorkerHeartbeatRequest;
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest;
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry;
+static const raftoral_message_type workflowservice_RequestCancelActivityExecutionRequest;
 static const raftoral_message_type workflowservice_RequestCancelWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityRequest;
@@ -239,10 +249,12 @@ static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest
 static const raftoral_message_type workflowservice_ShutdownWorkerRequest;
 static const raftoral_message_type workflowservice_SignalWithStartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest;
+static const raftoral_message_type workflowservice_StartActivityExecutionRequest;
 static const raftoral_message_type workflowservice_StartBatchOperationRequest;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest_Capabilities;
 static const raftoral_message_type workflowservice_StopBatchOperationRequest;
+static const raftoral_message_type workflowservice_TerminateActivityExecutionRequest;
 static const raftoral_message_type workflowservice_TerminateWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityRequest;
@@ -280,14 +292,25 @@ static const raftoral_field_rule activity_ActivityOptions_fields[9] = {
     [5] = {.name = "heartbeat_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
     [6] = {.name = "retry_policy", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_RetryPolicy},
     [7] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
-    [8] = {.name = "start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = 0, .missing_feature = "start delay of activities"},
+    [8] = {.name = "start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
 };
 static const raftoral_message_type activity_ActivityOptions = {"temporal.api.activity.v1.ActivityOptions", activity_ActivityOptions_fields, 9};
+
+static const raftoral_field_rule batch_BatchOperationCancelActivities_fields[3] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationCancelActivities = {"temporal.api.batch.v1.BatchOperationCancelActivities", batch_BatchOperationCancelActivities_fields, 3};
 
 static const raftoral_field_rule batch_BatchOperationCancellation_fields[2] = {
     [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type batch_BatchOperationCancellation = {"temporal.api.batch.v1.BatchOperationCancellation", batch_BatchOperationCancellation_fields, 2};
+
+static const raftoral_field_rule batch_BatchOperationDeleteActivities_fields[1] = {
+    {0},
+};
+static const raftoral_message_type batch_BatchOperationDeleteActivities = {"temporal.api.batch.v1.BatchOperationDeleteActivities", batch_BatchOperationDeleteActivities_fields, 1};
 
 static const raftoral_field_rule batch_BatchOperationDeletion_fields[2] = {
     [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -322,6 +345,12 @@ static const raftoral_field_rule batch_BatchOperationSignal_fields[5] = {
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type batch_BatchOperationSignal = {"temporal.api.batch.v1.BatchOperationSignal", batch_BatchOperationSignal_fields, 5};
+
+static const raftoral_field_rule batch_BatchOperationTerminateActivities_fields[3] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type batch_BatchOperationTerminateActivities = {"temporal.api.batch.v1.BatchOperationTerminateActivities", batch_BatchOperationTerminateActivities_fields, 3};
 
 static const raftoral_field_rule batch_BatchOperationTermination_fields[3] = {
     [1] = {.name = "details", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
@@ -662,6 +691,13 @@ static const raftoral_field_rule common_MeteringMetadata_fields[14] = {
     [13] = {.name = "nonfirst_local_activity_execution_attempts", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type common_MeteringMetadata = {"temporal.api.common.v1.MeteringMetadata", common_MeteringMetadata_fields, 14};
+
+static const raftoral_field_rule common_OnConflictOptions_fields[4] = {
+    [1] = {.name = "attach_request_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "attach_completion_callbacks", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "attach_links", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type common_OnConflictOptions = {"temporal.api.common.v1.OnConflictOptions", common_OnConflictOptions_fields, 4};
 
 static const raftoral_field_rule common_Payload_fields[4] = {
     [1] = {.name = "metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload_MetadataEntry, .is_repeated = true},
@@ -1527,6 +1563,12 @@ static const raftoral_field_rule workflow_OnConflictOptions_fields[4] = {
 };
 static const raftoral_message_type workflow_OnConflictOptions = {"temporal.api.workflow.v1.OnConflictOptions", workflow_OnConflictOptions_fields, 4};
 
+static const raftoral_field_rule workflowservice_CountActivityExecutionsRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_CountActivityExecutionsRequest = {"temporal.api.workflowservice.v1.CountActivityExecutionsRequest", workflowservice_CountActivityExecutionsRequest_fields, 3};
+
 static const raftoral_field_rule workflowservice_CountSchedulesRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
@@ -1558,6 +1600,13 @@ static const raftoral_field_rule workflowservice_CreateScheduleRequest_fields[9]
 };
 static const raftoral_message_type workflowservice_CreateScheduleRequest = {"temporal.api.workflowservice.v1.CreateScheduleRequest", workflowservice_CreateScheduleRequest_fields, 9};
 
+static const raftoral_field_rule workflowservice_DeleteActivityExecutionRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DeleteActivityExecutionRequest = {"temporal.api.workflowservice.v1.DeleteActivityExecutionRequest", workflowservice_DeleteActivityExecutionRequest_fields, 4};
+
 static const raftoral_field_rule workflowservice_DeleteScheduleRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "schedule_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1576,6 +1625,18 @@ static const raftoral_field_rule workflowservice_DeprecateNamespaceRequest_field
     [2] = {.name = "security_token", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest = {"temporal.api.workflowservice.v1.DeprecateNamespaceRequest", workflowservice_DeprecateNamespaceRequest_fields, 3};
+
+static const raftoral_field_rule workflowservice_DescribeActivityExecutionRequest_fields[9] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "include_input", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "include_outcome", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [6] = {.name = "long_poll_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [7] = {.name = "include_heartbeat_details", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [8] = {.name = "include_last_failure", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_DescribeActivityExecutionRequest = {"temporal.api.workflowservice.v1.DescribeActivityExecutionRequest", workflowservice_DescribeActivityExecutionRequest_fields, 9};
 
 static const raftoral_field_rule workflowservice_DescribeBatchOperationRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1669,6 +1730,14 @@ static const raftoral_field_rule workflowservice_GetWorkflowExecutionHistoryReve
     [4] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_GetWorkflowExecutionHistoryReverseRequest = {"temporal.api.workflowservice.v1.GetWorkflowExecutionHistoryReverseRequest", workflowservice_GetWorkflowExecutionHistoryReverseRequest_fields, 5};
+
+static const raftoral_field_rule workflowservice_ListActivityExecutionsRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListActivityExecutionsRequest = {"temporal.api.workflowservice.v1.ListActivityExecutionsRequest", workflowservice_ListActivityExecutionsRequest_fields, 5};
 
 static const raftoral_field_rule workflowservice_ListBatchOperationsRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1786,6 +1855,13 @@ static const raftoral_field_rule workflowservice_PauseWorkflowExecutionRequest_f
 };
 static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest", workflowservice_PauseWorkflowExecutionRequest_fields, 7};
 
+static const raftoral_field_rule workflowservice_PollActivityExecutionRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_PollActivityExecutionRequest = {"temporal.api.workflowservice.v1.PollActivityExecutionRequest", workflowservice_PollActivityExecutionRequest_fields, 4};
+
 static const raftoral_field_rule workflowservice_PollActivityTaskQueueRequest_fields[14] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
@@ -1901,6 +1977,16 @@ static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_DataEn
     [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry = {"temporal.api.workflowservice.v1.RegisterNamespaceRequest.DataEntry", workflowservice_RegisterNamespaceRequest_DataEntry_fields, 3};
+
+static const raftoral_field_rule workflowservice_RequestCancelActivityExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_RequestCancelActivityExecutionRequest = {"temporal.api.workflowservice.v1.RequestCancelActivityExecutionRequest", workflowservice_RequestCancelActivityExecutionRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_RequestCancelWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2182,6 +2268,34 @@ static const raftoral_field_rule workflowservice_SignalWorkflowExecutionRequest_
 };
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.SignalWorkflowExecutionRequest", workflowservice_SignalWorkflowExecutionRequest_fields, 11};
 
+static const raftoral_field_rule workflowservice_StartActivityExecutionRequest_fields[25] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "activity_type", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_ActivityType},
+    [6] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
+    [7] = {.name = "schedule_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [8] = {.name = "schedule_to_start_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [9] = {.name = "start_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [10] = {.name = "heartbeat_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [11] = {.name = "retry_policy", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_RetryPolicy},
+    [12] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
+    [13] = {.name = "id_reuse_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [14] = {.name = "id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [15] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
+    [16] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
+    [17] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
+    [18] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
+    [19] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of activities"},
+    [20] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
+    [21] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_OnConflictOptions},
+    [22] = {.name = "start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [23] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &nexus_PropagatedSerializationContext},
+    [24] = {.name = "request_eager_execution", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_StartActivityExecutionRequest = {"temporal.api.workflowservice.v1.StartActivityExecutionRequest", workflowservice_StartActivityExecutionRequest_fields, 25};
+
 static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fields[26] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "visibility_query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
@@ -2194,17 +2308,17 @@ static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fiel
     [12] = {.name = "cancellation_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationCancellation},
     [13] = {.name = "deletion_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationDeletion},
     [14] = {.name = "reset_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationReset},
-    [15] = {.name = "update_workflow_options_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [15] = {.name = "update_workflow_options_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
     [16] = {.name = "unpause_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUnpauseActivities},
     [17] = {.name = "reset_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationResetActivities},
     [18] = {.name = "update_activity_options_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUpdateActivityOptions},
-    [19] = {.name = "cancel_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
-    [20] = {.name = "terminate_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
-    [21] = {.name = "delete_activities_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [19] = {.name = "cancel_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationCancelActivities},
+    [20] = {.name = "terminate_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationTerminateActivities},
+    [21] = {.name = "delete_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationDeleteActivities},
     [22] = {.name = "target_executions", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Execution, .is_repeated = true},
-    [23] = {.name = "cancel_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
-    [24] = {.name = "terminate_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
-    [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, for activities without a workflow, or for Nexus"},
+    [23] = {.name = "cancel_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
+    [24] = {.name = "terminate_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
+    [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
 };
 static const raftoral_message_type workflowservice_StartBatchOperationRequest = {"temporal.api.workflowservice.v1.StartBatchOperationRequest", workflowservice_StartBatchOperationRequest_fields, 26};
 
@@ -2257,6 +2371,16 @@ static const raftoral_field_rule workflowservice_StopBatchOperationRequest_field
     [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_StopBatchOperationRequest = {"temporal.api.workflowservice.v1.StopBatchOperationRequest", workflowservice_StopBatchOperationRequest_fields, 5};
+
+static const raftoral_field_rule workflowservice_TerminateActivityExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_TerminateActivityExecutionRequest = {"temporal.api.workflowservice.v1.TerminateActivityExecutionRequest", workflowservice_TerminateActivityExecutionRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_TerminateWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2419,7 +2543,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/RestoreNamespace", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/SoftDeleteNamespace", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", &operatorservice_UpdateNexusEndpointRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", &workflowservice_CountActivityExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountSchedules", &workflowservice_CountSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkers", &workflowservice_CountWorkersRequest, NULL},
@@ -2428,7 +2552,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkflowRule", NULL, "workflow rules"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", &workflowservice_DeleteActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", &workflowservice_DeleteScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", NULL, "worker versioning"},
@@ -2436,7 +2560,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", &workflowservice_DeleteWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", &workflowservice_DeprecateNamespaceRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution", &workflowservice_DescribeActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", &workflowservice_DescribeBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
@@ -2460,7 +2584,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerVersioningRules", NULL, "worker versioning"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistory", &workflowservice_GetWorkflowExecutionHistoryRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistoryReverse", &workflowservice_GetWorkflowExecutionHistoryReverseRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", &workflowservice_ListActivityExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "archival"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", &workflowservice_ListBatchOperationsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
@@ -2479,7 +2603,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivity", &workflowservice_PauseActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseActivityExecution", &workflowservice_PauseActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", &workflowservice_PauseWorkflowExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution", &workflowservice_PollActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityTaskQueue", &workflowservice_PollActivityTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue", &workflowservice_PollNexusTaskQueueRequest, NULL},
@@ -2491,7 +2615,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordActivityTaskHeartbeatById", &workflowservice_RecordActivityTaskHeartbeatByIdRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat", &workflowservice_RecordWorkerHeartbeatRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace", &workflowservice_RegisterNamespaceRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution", &workflowservice_RequestCancelActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution", &workflowservice_RequestCancelWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ResetActivity", &workflowservice_ResetActivityRequest, NULL},
@@ -2517,12 +2641,12 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker", &workflowservice_ShutdownWorkerRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWithStartWorkflowExecution", &workflowservice_SignalWithStartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", &workflowservice_SignalWorkflowExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution", &workflowservice_StartActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation", &workflowservice_StartBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution", &workflowservice_StartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation", &workflowservice_StopBatchOperationRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution", NULL, "activities without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution", &workflowservice_TerminateActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution", &workflowservice_TerminateWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TriggerWorkflowRule", NULL, "workflow rules"},

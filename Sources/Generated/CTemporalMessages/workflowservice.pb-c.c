@@ -9269,7 +9269,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[19] =
 {
   {
     "task_token",
@@ -9487,9 +9487,22 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "activity_run_id",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse, activity_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name[] = {
   5,   /* field[5] = activity_id */
+  18,   /* field[18] = activity_run_id */
   4,   /* field[4] = activity_type */
   12,   /* field[12] = attempt */
   10,   /* field[10] = current_attempt_scheduled_time */
@@ -9512,7 +9525,7 @@ static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity
 {
   { 1, 0 },
   { 19, 17 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor =
 {
@@ -9522,7 +9535,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse),
-  18,
+  19,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name,
   2,  temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges,
@@ -14742,7 +14755,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_q
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_task_queue_partitions_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors[15] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors[18] =
 {
   {
     "namespace",
@@ -14913,6 +14926,42 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "cancel_activities_operation",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, cancel_activities_operation),
+    &temporal__api__batch__v1__batch_operation_cancel_activities__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "terminate_activities_operation",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, terminate_activities_operation),
+    &temporal__api__batch__v1__batch_operation_terminate_activities__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_activities_operation",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, delete_activities_operation),
+    &temporal__api__batch__v1__batch_operation_delete_activities__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "target_executions",
     22,
     PROTOBUF_C_LABEL_REPEATED,
@@ -14926,7 +14975,9 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
   },
 };
 static const unsigned temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name[] = {
+  14,   /* field[14] = cancel_activities_operation */
   8,   /* field[8] = cancellation_operation */
+  16,   /* field[16] = delete_activities_operation */
   9,   /* field[9] = deletion_operation */
   4,   /* field[4] = executions */
   2,   /* field[2] = job_id */
@@ -14936,19 +14987,19 @@ static const unsigned temporal__api__workflowservice__v1__start_batch_operation_
   12,   /* field[12] = reset_activities_operation */
   10,   /* field[10] = reset_operation */
   7,   /* field[7] = signal_operation */
-  14,   /* field[14] = target_executions */
+  17,   /* field[17] = target_executions */
+  15,   /* field[15] = terminate_activities_operation */
   6,   /* field[6] = termination_operation */
   11,   /* field[11] = unpause_activities_operation */
   13,   /* field[13] = update_activity_options_operation */
   1,   /* field[1] = visibility_query */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges[4 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 10, 6 },
   { 16, 11 },
-  { 22, 14 },
-  { 0, 15 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__descriptor =
 {
@@ -14958,10 +15009,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch
   "Temporal__Api__Workflowservice__V1__StartBatchOperationRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest),
-  15,
+  18,
   temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors,
   temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name,
-  4,  temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges,
+  3,  temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_batch_operation_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -16968,7 +17019,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[74] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[82] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -17027,6 +17078,14 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UnpauseActivityExecution", &temporal__api__workflowservice__v1__unpause_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_execution_response__descriptor },
   { "ResetActivityExecution", &temporal__api__workflowservice__v1__reset_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__reset_activity_execution_response__descriptor },
   { "UpdateActivityExecutionOptions", &temporal__api__workflowservice__v1__update_activity_execution_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_execution_options_response__descriptor },
+  { "StartActivityExecution", &temporal__api__workflowservice__v1__start_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__start_activity_execution_response__descriptor },
+  { "DescribeActivityExecution", &temporal__api__workflowservice__v1__describe_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor },
+  { "PollActivityExecution", &temporal__api__workflowservice__v1__poll_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor },
+  { "ListActivityExecutions", &temporal__api__workflowservice__v1__list_activity_executions_request__descriptor, &temporal__api__workflowservice__v1__list_activity_executions_response__descriptor },
+  { "CountActivityExecutions", &temporal__api__workflowservice__v1__count_activity_executions_request__descriptor, &temporal__api__workflowservice__v1__count_activity_executions_response__descriptor },
+  { "RequestCancelActivityExecution", &temporal__api__workflowservice__v1__request_cancel_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__request_cancel_activity_execution_response__descriptor },
+  { "TerminateActivityExecution", &temporal__api__workflowservice__v1__terminate_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__terminate_activity_execution_response__descriptor },
+  { "DeleteActivityExecution", &temporal__api__workflowservice__v1__delete_activity_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor },
   { "CountWorkers", &temporal__api__workflowservice__v1__count_workers_request__descriptor, &temporal__api__workflowservice__v1__count_workers_response__descriptor },
   { "PauseActivity", &temporal__api__workflowservice__v1__pause_activity_request__descriptor, &temporal__api__workflowservice__v1__pause_activity_response__descriptor },
   { "UnpauseActivity", &temporal__api__workflowservice__v1__unpause_activity_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_response__descriptor },
@@ -17046,16 +17105,19 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  69,        /* CountSchedules */
-  57,        /* CountWorkers */
+  61,        /* CountActivityExecutions */
+  77,        /* CountSchedules */
+  65,        /* CountWorkers */
   30,        /* CountWorkflowExecutions */
-  62,        /* CreateSchedule */
-  67,        /* DeleteSchedule */
-  73,        /* DeleteWorkflowExecution */
-  72,        /* DeprecateNamespace */
+  70,        /* CreateSchedule */
+  64,        /* DeleteActivityExecution */
+  75,        /* DeleteSchedule */
+  81,        /* DeleteWorkflowExecution */
+  80,        /* DeprecateNamespace */
+  58,        /* DescribeActivityExecution */
   50,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
-  63,        /* DescribeSchedule */
+  71,        /* DescribeSchedule */
   42,        /* DescribeTaskQueue */
   39,        /* DescribeWorker */
   41,        /* DescribeWorkflowExecution */
@@ -17065,19 +17127,21 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
+  60,        /* ListActivityExecutions */
   51,        /* ListBatchOperations */
   27,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
   26,        /* ListOpenWorkflowExecutions */
-  66,        /* ListScheduleMatchingTimes */
-  68,        /* ListSchedules */
+  74,        /* ListScheduleMatchingTimes */
+  76,        /* ListSchedules */
   47,        /* ListTaskQueuePartitions */
   38,        /* ListWorkers */
   25,        /* ListWorkflowExecutions */
-  65,        /* PatchSchedule */
-  58,        /* PauseActivity */
+  73,        /* PatchSchedule */
+  66,        /* PauseActivity */
   53,        /* PauseActivityExecution */
   23,        /* PauseWorkflowExecution */
+  59,        /* PollActivityExecution */
   11,        /* PollActivityTaskQueue */
   31,        /* PollNexusTaskQueue */
   44,        /* PollWorkflowExecutionUpdate */
@@ -17086,9 +17150,10 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
   37,        /* RecordWorkerHeartbeat */
-  70,        /* RegisterNamespace */
+  78,        /* RegisterNamespace */
+  62,        /* RequestCancelActivityExecution */
   20,        /* RequestCancelWorkflowExecution */
-  60,        /* ResetActivity */
+  68,        /* ResetActivity */
   55,        /* ResetActivityExecution */
   35,        /* ResetStickyTaskQueue */
   52,        /* ResetWorkflowExecution */
@@ -17107,17 +17172,19 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   36,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
+  57,        /* StartActivityExecution */
   48,        /* StartBatchOperation */
   4,        /* StartWorkflowExecution */
   49,        /* StopBatchOperation */
+  63,        /* TerminateActivityExecution */
   22,        /* TerminateWorkflowExecution */
-  59,        /* UnpauseActivity */
+  67,        /* UnpauseActivity */
   54,        /* UnpauseActivityExecution */
   24,        /* UnpauseWorkflowExecution */
   56,        /* UpdateActivityExecutionOptions */
-  61,        /* UpdateActivityOptions */
-  71,        /* UpdateNamespace */
-  64,        /* UpdateSchedule */
+  69,        /* UpdateActivityOptions */
+  79,        /* UpdateNamespace */
+  72,        /* UpdateSchedule */
   46,        /* UpdateTaskQueueConfig */
   43         /* UpdateWorkflowExecution */
 };
@@ -17128,7 +17195,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  74,
+  82,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -17588,13 +17655,77 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__start_activity_execution(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_activity_execution(ProtobufCService *service,
+                                                                                       const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *input,
+                                                                                       Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse_Closure closure,
+                                                                                       void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__poll_activity_execution(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse_Closure closure,
+                                                                                   void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_activity_executions(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__count_activity_executions(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse_Closure closure,
+                                                                                     void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__request_cancel_activity_execution(ProtobufCService *service,
+                                                                                             const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *input,
+                                                                                             Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse_Closure closure,
+                                                                                             void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__terminate_activity_execution(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse_Closure closure,
+                                                                                        void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_activity_execution(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse_Closure closure,
+                                                                                     void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
                                                                          Temporal__Api__Workflowservice__V1__CountWorkersResponse_Closure closure,
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -17602,7 +17733,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -17610,7 +17741,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -17618,7 +17749,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -17626,7 +17757,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
@@ -17634,7 +17765,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
                                                                              const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
@@ -17642,7 +17773,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_schedule(Pro
                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
@@ -17650,7 +17781,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
@@ -17658,7 +17789,7 @@ void temporal__api__workflowservice__v1__workflow_service__patch_schedule(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
@@ -17666,7 +17797,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedule_matchin
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 74, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
@@ -17674,7 +17805,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 75, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
@@ -17682,7 +17813,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedules(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 76, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
@@ -17690,7 +17821,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_schedules(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 77, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -17698,7 +17829,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 78, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -17706,7 +17837,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 79, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -17714,7 +17845,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 80, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -17722,7 +17853,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 81, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -171,10 +171,13 @@ public struct GetOverviewResponse: WireMessage {
     public var learnsAboutWorkers: Bool
     /// That the caller may read.
     public var namespaces: [String]
+    /// Of activities without a workflow, which the other counts leave out.
+    public var runningActivityCount: UInt64
+    public var stuckActivityCount: UInt64
     /// Of the caller in the namespace: reader, operator or admin.
     public var role: String
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], role: String = "") {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, role: String = "") {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -190,6 +193,8 @@ public struct GetOverviewResponse: WireMessage {
         self.stateMilliseconds = stateMilliseconds
         self.learnsAboutWorkers = learnsAboutWorkers
         self.namespaces = namespaces
+        self.runningActivityCount = runningActivityCount
+        self.stuckActivityCount = stuckActivityCount
         self.role = role
     }
 }
@@ -224,6 +229,8 @@ extension GetOverviewResponse: ProtobufMessage {
             stateMilliseconds: raw.pointee.state_milliseconds,
             learnsAboutWorkers: raw.pointee.learns_about_workers != 0,
             namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetOverviewResponse.namespaces") },
+            runningActivityCount: raw.pointee.running_activity_count,
+            stuckActivityCount: raw.pointee.stuck_activity_count,
             role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"))
     }
 
@@ -247,6 +254,8 @@ extension GetOverviewResponse: ProtobufMessage {
         raw.pointee.learns_about_workers = self.learnsAboutWorkers ? 1 : 0
         raw.pointee.n_namespaces = self.namespaces.count
         raw.pointee.namespaces = writer.list(self.namespaces) { element in writer.textEvenIfEmpty(element) }
+        raw.pointee.running_activity_count = self.runningActivityCount
+        raw.pointee.stuck_activity_count = self.stuckActivityCount
         raw.pointee.role = writer.text(self.role)
     }
 }
@@ -276,11 +285,13 @@ public struct WorkflowProblem: WireMessage {
     public var attempt: Int32
     /// Of the worker whose task has failed first.
     public var buildID: String
+    /// Its runs are activities without a workflow, and `query` is for their list.
+    public var isOfActivities: Bool
     public var workflowID: String
     /// As Temporal's API has it.
     public var runID: String
 
-    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", workflowID: String = "", runID: String = "") {
+    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfActivities: Bool = false, workflowID: String = "", runID: String = "") {
         self.reason = reason
         self.namespace = namespace
         self.count = count
@@ -296,6 +307,7 @@ public struct WorkflowProblem: WireMessage {
         self.failureMessage = failureMessage
         self.attempt = attempt
         self.buildID = buildID
+        self.isOfActivities = isOfActivities
         self.workflowID = workflowID
         self.runID = runID
     }
@@ -331,6 +343,7 @@ extension WorkflowProblem: ProtobufMessage {
             failureMessage: try FieldReader.text(raw.pointee.failure_message, "raftoral.Problem.failure_message"),
             attempt: raw.pointee.attempt,
             buildID: try FieldReader.text(raw.pointee.build_id, "raftoral.Problem.build_id"),
+            isOfActivities: raw.pointee.is_of_activities != 0,
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.Problem.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
     }
@@ -352,6 +365,7 @@ extension WorkflowProblem: ProtobufMessage {
         raw.pointee.failure_message = writer.text(self.failureMessage)
         raw.pointee.attempt = self.attempt
         raw.pointee.build_id = writer.text(self.buildID)
+        raw.pointee.is_of_activities = self.isOfActivities ? 1 : 0
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.text(self.runID)
     }

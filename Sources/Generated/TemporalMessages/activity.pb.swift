@@ -15,8 +15,9 @@ extension Temporal {
         public var heartbeatTimeout: Temporal.Duration?
         public var retryPolicy: Temporal.RetryPolicy?
         public var priority: [UInt8]?
+        public var startDelay: Temporal.Duration?
 
-        public init(taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8]? = nil) {
+        public init(taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8]? = nil, startDelay: Temporal.Duration? = nil) {
             self.taskQueue = taskQueue
             self.scheduleToCloseTimeout = scheduleToCloseTimeout
             self.scheduleToStartTimeout = scheduleToStartTimeout
@@ -24,6 +25,7 @@ extension Temporal {
             self.heartbeatTimeout = heartbeatTimeout
             self.retryPolicy = retryPolicy
             self.priority = priority
+            self.startDelay = startDelay
         }
     }
 }
@@ -49,7 +51,8 @@ extension Temporal.ActivityOptions: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout),
             heartbeatTimeout: try FieldReader.message(raw.pointee.heartbeat_timeout),
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
-            priority: raw.pointee._priority_case.rawValue == 7 ? FieldReader.bytes(raw.pointee.priority) : nil)
+            priority: raw.pointee._priority_case.rawValue == 7 ? FieldReader.bytes(raw.pointee.priority) : nil,
+            startDelay: try FieldReader.message(raw.pointee.start_delay))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -60,5 +63,310 @@ extension Temporal.ActivityOptions: ProtobufMessage {
         raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
         raw.pointee.retry_policy = writer.message(self.retryPolicy)
         if let value = self.priority { raw.pointee._priority_case.rawValue = 7; raw.pointee.priority = writer.bytes(value) }
+        raw.pointee.start_delay = writer.message(self.startDelay)
+    }
+}
+
+extension Temporal {
+    public struct ActivityExecutionOutcome: ComparedByEncoding {
+        public var value: Value?
+        public var retryState: Temporal.RetryState
+
+        public init(value: Value? = nil, retryState: Temporal.RetryState = .unspecified) {
+            self.value = value
+            self.retryState = retryState
+        }
+    }
+}
+
+extension Temporal.ActivityExecutionOutcome {
+    public enum Value: Equatable, Sendable {
+        case result([UInt8])
+        case failure([UInt8])
+    }
+}
+
+extension Temporal.ActivityExecutionOutcome: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Activity__V1__ActivityExecutionOutcome
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__activity_execution_outcome__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.activity.v1.ActivityExecutionOutcome" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__activity__v1__activity_execution_outcome__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            value: try Value.load(raw),
+            retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.value?.store(in: raw, writer)
+        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
+    }
+}
+
+extension Temporal.ActivityExecutionOutcome.Value {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.ActivityExecutionOutcome.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.value_case.rawValue {
+        case 1: .result(FieldReader.bytes(raw.pointee.result))
+        case 2: .failure(FieldReader.bytes(raw.pointee.failure))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.ActivityExecutionOutcome.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .result(let value):
+            raw.pointee.value_case.rawValue = 1
+            raw.pointee.result = writer.bytes(value)
+        case .failure(let value):
+            raw.pointee.value_case.rawValue = 2
+            raw.pointee.failure = writer.bytes(value)
+        }
+    }
+}
+
+extension Temporal {
+    public struct ActivityExecutionInfo: ComparedByEncoding {
+        public var activityID: String
+        public var runID: String
+        public var activityType: Temporal.ActivityType?
+        public var status: Temporal.ActivityExecutionStatus
+        public var runState: Temporal.PendingActivityState
+        public var taskQueue: String
+        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var scheduleToStartTimeout: Temporal.Duration?
+        public var startToCloseTimeout: Temporal.Duration?
+        public var heartbeatTimeout: Temporal.Duration?
+        public var retryPolicy: Temporal.RetryPolicy?
+        public var heartbeatDetails: [UInt8]
+        public var lastHeartbeatTime: Temporal.Timestamp?
+        public var lastStartedTime: Temporal.Timestamp?
+        public var attempt: Int32
+        public var executionDuration: Temporal.Duration?
+        public var scheduleTime: Temporal.Timestamp?
+        public var expirationTime: Temporal.Timestamp?
+        public var closeTime: Temporal.Timestamp?
+        public var lastFailure: [UInt8]
+        public var lastWorkerIdentity: String
+        public var currentRetryInterval: Temporal.Duration?
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var priority: [UInt8]
+        public var stateTransitionCount: Int64
+        public var searchAttributes: Temporal.SearchAttributes?
+        public var header: [UInt8]
+        public var userMetadata: [UInt8]
+        public var canceledReason: String
+        public var links: [[UInt8]]
+        public var totalHeartbeatCount: Int64
+        public var startDelay: Temporal.Duration?
+        public var executionTime: Temporal.Timestamp?
+
+        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, runState: Temporal.PendingActivityState = .unspecified, taskQueue: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, executionDuration: Temporal.Duration? = nil, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, priority: [UInt8] = [], stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], canceledReason: String = "", links: [[UInt8]] = [], totalHeartbeatCount: Int64 = 0, startDelay: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil) {
+            self.activityID = activityID
+            self.runID = runID
+            self.activityType = activityType
+            self.status = status
+            self.runState = runState
+            self.taskQueue = taskQueue
+            self.scheduleToCloseTimeout = scheduleToCloseTimeout
+            self.scheduleToStartTimeout = scheduleToStartTimeout
+            self.startToCloseTimeout = startToCloseTimeout
+            self.heartbeatTimeout = heartbeatTimeout
+            self.retryPolicy = retryPolicy
+            self.heartbeatDetails = heartbeatDetails
+            self.lastHeartbeatTime = lastHeartbeatTime
+            self.lastStartedTime = lastStartedTime
+            self.attempt = attempt
+            self.executionDuration = executionDuration
+            self.scheduleTime = scheduleTime
+            self.expirationTime = expirationTime
+            self.closeTime = closeTime
+            self.lastFailure = lastFailure
+            self.lastWorkerIdentity = lastWorkerIdentity
+            self.currentRetryInterval = currentRetryInterval
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+            self.priority = priority
+            self.stateTransitionCount = stateTransitionCount
+            self.searchAttributes = searchAttributes
+            self.header = header
+            self.userMetadata = userMetadata
+            self.canceledReason = canceledReason
+            self.links = links
+            self.totalHeartbeatCount = totalHeartbeatCount
+            self.startDelay = startDelay
+            self.executionTime = executionTime
+        }
+    }
+}
+
+extension Temporal.ActivityExecutionInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Activity__V1__ActivityExecutionInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__activity_execution_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.activity.v1.ActivityExecutionInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__activity__v1__activity_execution_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            activityID: try FieldReader.text(raw.pointee.activity_id, "temporal.api.activity.v1.ActivityExecutionInfo.activity_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.activity.v1.ActivityExecutionInfo.run_id"),
+            activityType: try FieldReader.message(raw.pointee.activity_type),
+            status: Temporal.ActivityExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
+            runState: Temporal.PendingActivityState(rawValue: Int32(truncatingIfNeeded: raw.pointee.run_state.rawValue)),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.activity.v1.ActivityExecutionInfo.task_queue"),
+            scheduleToCloseTimeout: try FieldReader.message(raw.pointee.schedule_to_close_timeout),
+            scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout),
+            startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout),
+            heartbeatTimeout: try FieldReader.message(raw.pointee.heartbeat_timeout),
+            retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
+            heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details),
+            lastHeartbeatTime: try FieldReader.message(raw.pointee.last_heartbeat_time),
+            lastStartedTime: try FieldReader.message(raw.pointee.last_started_time),
+            attempt: raw.pointee.attempt,
+            executionDuration: try FieldReader.message(raw.pointee.execution_duration),
+            scheduleTime: try FieldReader.message(raw.pointee.schedule_time),
+            expirationTime: try FieldReader.message(raw.pointee.expiration_time),
+            closeTime: try FieldReader.message(raw.pointee.close_time),
+            lastFailure: FieldReader.bytes(raw.pointee.last_failure),
+            lastWorkerIdentity: try FieldReader.text(raw.pointee.last_worker_identity, "temporal.api.activity.v1.ActivityExecutionInfo.last_worker_identity"),
+            currentRetryInterval: try FieldReader.message(raw.pointee.current_retry_interval),
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
+            priority: FieldReader.bytes(raw.pointee.priority),
+            stateTransitionCount: raw.pointee.state_transition_count,
+            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
+            header: FieldReader.bytes(raw.pointee.header),
+            userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
+            canceledReason: try FieldReader.text(raw.pointee.canceled_reason, "temporal.api.activity.v1.ActivityExecutionInfo.canceled_reason"),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            totalHeartbeatCount: raw.pointee.total_heartbeat_count,
+            startDelay: try FieldReader.message(raw.pointee.start_delay),
+            executionTime: try FieldReader.message(raw.pointee.execution_time))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.activity_id = writer.text(self.activityID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.activity_type = writer.message(self.activityType)
+        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+        raw.pointee.run_state = .init(rawValue: .init(truncatingIfNeeded: self.runState.rawValue))
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
+        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
+        raw.pointee.retry_policy = writer.message(self.retryPolicy)
+        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
+        raw.pointee.last_heartbeat_time = writer.message(self.lastHeartbeatTime)
+        raw.pointee.last_started_time = writer.message(self.lastStartedTime)
+        raw.pointee.attempt = self.attempt
+        raw.pointee.execution_duration = writer.message(self.executionDuration)
+        raw.pointee.schedule_time = writer.message(self.scheduleTime)
+        raw.pointee.expiration_time = writer.message(self.expirationTime)
+        raw.pointee.close_time = writer.message(self.closeTime)
+        raw.pointee.last_failure = writer.bytes(self.lastFailure)
+        raw.pointee.last_worker_identity = writer.text(self.lastWorkerIdentity)
+        raw.pointee.current_retry_interval = writer.message(self.currentRetryInterval)
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+        raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.state_transition_count = self.stateTransitionCount
+        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+        raw.pointee.header = writer.bytes(self.header)
+        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
+        raw.pointee.canceled_reason = writer.text(self.canceledReason)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.total_heartbeat_count = self.totalHeartbeatCount
+        raw.pointee.start_delay = writer.message(self.startDelay)
+        raw.pointee.execution_time = writer.message(self.executionTime)
+    }
+}
+
+extension Temporal {
+    public struct ActivityExecutionListInfo: ComparedByEncoding {
+        public var activityID: String
+        public var runID: String
+        public var activityType: Temporal.ActivityType?
+        public var scheduleTime: Temporal.Timestamp?
+        public var closeTime: Temporal.Timestamp?
+        public var status: Temporal.ActivityExecutionStatus
+        public var searchAttributes: Temporal.SearchAttributes?
+        public var taskQueue: String
+        public var stateTransitionCount: Int64
+        public var executionDuration: Temporal.Duration?
+        public var executionTime: Temporal.Timestamp?
+
+        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, scheduleTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, taskQueue: String = "", stateTransitionCount: Int64 = 0, executionDuration: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil) {
+            self.activityID = activityID
+            self.runID = runID
+            self.activityType = activityType
+            self.scheduleTime = scheduleTime
+            self.closeTime = closeTime
+            self.status = status
+            self.searchAttributes = searchAttributes
+            self.taskQueue = taskQueue
+            self.stateTransitionCount = stateTransitionCount
+            self.executionDuration = executionDuration
+            self.executionTime = executionTime
+        }
+    }
+}
+
+extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Activity__V1__ActivityExecutionListInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__activity_execution_list_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.activity.v1.ActivityExecutionListInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__activity__v1__activity_execution_list_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            activityID: try FieldReader.text(raw.pointee.activity_id, "temporal.api.activity.v1.ActivityExecutionListInfo.activity_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.activity.v1.ActivityExecutionListInfo.run_id"),
+            activityType: try FieldReader.message(raw.pointee.activity_type),
+            scheduleTime: try FieldReader.message(raw.pointee.schedule_time),
+            closeTime: try FieldReader.message(raw.pointee.close_time),
+            status: Temporal.ActivityExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
+            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.activity.v1.ActivityExecutionListInfo.task_queue"),
+            stateTransitionCount: raw.pointee.state_transition_count,
+            executionDuration: try FieldReader.message(raw.pointee.execution_duration),
+            executionTime: try FieldReader.message(raw.pointee.execution_time))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.activity_id = writer.text(self.activityID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.activity_type = writer.message(self.activityType)
+        raw.pointee.schedule_time = writer.message(self.scheduleTime)
+        raw.pointee.close_time = writer.message(self.closeTime)
+        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.state_transition_count = self.stateTransitionCount
+        raw.pointee.execution_duration = writer.message(self.executionDuration)
+        raw.pointee.execution_time = writer.message(self.executionTime)
     }
 }

@@ -93,6 +93,108 @@ extension Temporal.BatchOperationTermination: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct BatchOperationCancelActivities: ComparedByEncoding {
+        public var identity: String
+        public var reason: String
+
+        public init(identity: String = "", reason: String = "") {
+            self.identity = identity
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.BatchOperationCancelActivities: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Batch__V1__BatchOperationCancelActivities
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__batch__v1__batch_operation_cancel_activities__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.batch.v1.BatchOperationCancelActivities" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__batch__v1__batch_operation_cancel_activities__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationCancelActivities.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationCancelActivities.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct BatchOperationTerminateActivities: ComparedByEncoding {
+        public var identity: String
+        public var reason: String
+
+        public init(identity: String = "", reason: String = "") {
+            self.identity = identity
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.BatchOperationTerminateActivities: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Batch__V1__BatchOperationTerminateActivities
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__batch__v1__batch_operation_terminate_activities__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.batch.v1.BatchOperationTerminateActivities" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__batch__v1__batch_operation_terminate_activities__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationTerminateActivities.identity"),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationTerminateActivities.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct BatchOperationDeleteActivities: ComparedByEncoding {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.BatchOperationDeleteActivities: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Batch__V1__BatchOperationDeleteActivities
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__batch__v1__batch_operation_delete_activities__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.batch.v1.BatchOperationDeleteActivities" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__batch__v1__batch_operation_delete_activities__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal {
     public struct BatchOperationSignal: ComparedByEncoding {
         public var signal: String
         public var input: [UInt8]

@@ -880,6 +880,38 @@ extension Temporal.Link.WorkflowEvent.RequestIdReference: ProtobufMapped {
 }
 
 extension Temporal.Link {
+    public struct Activity: Equatable, Sendable {
+        public var namespace: String
+        public var activityID: String
+        public var runID: String
+
+        public init(namespace: String = "", activityID: String = "", runID: String = "") {
+            self.namespace = namespace
+            self.activityID = activityID
+            self.runID = runID
+        }
+    }
+}
+
+extension Temporal.Link.Activity: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Common__V1__Link__Activity
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__activity__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.Activity.namespace"),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "temporal.api.common.v1.Link.Activity.activity_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Activity.run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.namespace_ = writer.text(self.namespace)
+        raw.pointee.activity_id = writer.text(self.activityID)
+        raw.pointee.run_id = writer.text(self.runID)
+    }
+}
+
+extension Temporal.Link {
     public struct Workflow: Equatable, Sendable {
         public var namespace: String
         public var workflowID: String
@@ -912,38 +944,6 @@ extension Temporal.Link.Workflow: ProtobufMapped {
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.reason = writer.text(self.reason)
-    }
-}
-
-extension Temporal.Link {
-    public struct Activity: Equatable, Sendable {
-        public var namespace: String
-        public var activityID: String
-        public var runID: String
-
-        public init(namespace: String = "", activityID: String = "", runID: String = "") {
-            self.namespace = namespace
-            self.activityID = activityID
-            self.runID = runID
-        }
-    }
-}
-
-extension Temporal.Link.Activity: ProtobufMapped {
-    public typealias Raw = Temporal__Api__Common__V1__Link__Activity
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__link__activity__init(raw) }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.common.v1.Link.Activity.namespace"),
-            activityID: try FieldReader.text(raw.pointee.activity_id, "temporal.api.common.v1.Link.Activity.activity_id"),
-            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Activity.run_id"))
-    }
-
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
     }
 }
 

@@ -130,6 +130,14 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case completeOperation(ExecutionCommand.CompleteOperation)
     /// Likewise.
+    case startStandaloneActivity(ExecutionCommand.StartStandaloneActivity)
+    /// Likewise.
+    case cancelStandaloneActivity(ExecutionCommand.CancelStandaloneActivity)
+    /// Likewise.
+    case terminateStandaloneActivity(ExecutionCommand.TerminateStandaloneActivity)
+    /// Likewise.
+    case deleteStandaloneActivity(ExecutionCommand.DeleteStandaloneActivity)
+    /// Likewise.
     case configureQueue(ExecutionCommand.ConfigureQueue)
     /// Likewise.
     case admit(ExecutionCommand.Admit)
@@ -203,6 +211,10 @@ extension ExecutionCommand: ProtobufMessage {
         case 81: self = .deleteEndpoint(try FieldReader.present(raw.pointee.delete_endpoint, "raftoral.engine.ExecutionCommand.delete_endpoint"))
         case 82: self = .endNexusAttempt(try FieldReader.present(raw.pointee.end_nexus_attempt, "raftoral.engine.ExecutionCommand.end_nexus_attempt"))
         case 83: self = .completeOperation(try FieldReader.present(raw.pointee.complete_operation, "raftoral.engine.ExecutionCommand.complete_operation"))
+        case 70: self = .startStandaloneActivity(try FieldReader.present(raw.pointee.start_standalone_activity, "raftoral.engine.ExecutionCommand.start_standalone_activity"))
+        case 71: self = .cancelStandaloneActivity(try FieldReader.present(raw.pointee.cancel_standalone_activity, "raftoral.engine.ExecutionCommand.cancel_standalone_activity"))
+        case 72: self = .terminateStandaloneActivity(try FieldReader.present(raw.pointee.terminate_standalone_activity, "raftoral.engine.ExecutionCommand.terminate_standalone_activity"))
+        case 73: self = .deleteStandaloneActivity(try FieldReader.present(raw.pointee.delete_standalone_activity, "raftoral.engine.ExecutionCommand.delete_standalone_activity"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
         case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
@@ -345,6 +357,18 @@ extension ExecutionCommand: ProtobufMessage {
         case .completeOperation(let value):
             raw.pointee.command_case.rawValue = 83
             raw.pointee.complete_operation = writer.present(value)
+        case .startStandaloneActivity(let value):
+            raw.pointee.command_case.rawValue = 70
+            raw.pointee.start_standalone_activity = writer.present(value)
+        case .cancelStandaloneActivity(let value):
+            raw.pointee.command_case.rawValue = 71
+            raw.pointee.cancel_standalone_activity = writer.present(value)
+        case .terminateStandaloneActivity(let value):
+            raw.pointee.command_case.rawValue = 72
+            raw.pointee.terminate_standalone_activity = writer.present(value)
+        case .deleteStandaloneActivity(let value):
+            raw.pointee.command_case.rawValue = 73
+            raw.pointee.delete_standalone_activity = writer.present(value)
         case .configureQueue(let value):
             raw.pointee.command_case.rawValue = 40
             raw.pointee.configure_queue = writer.present(value)
@@ -2418,12 +2442,13 @@ public struct ExecutionState: ComparedByEncoding {
     public var operations: [PendingOperation]
     /// Each keeps its place.
     public var callbacks: [PendingCallback]
+    public var standalone: Standalone?
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2473,8 +2498,15 @@ public struct ExecutionState: ComparedByEncoding {
         self.pauses = pauses
         self.operations = operations
         self.callbacks = callbacks
+        self.standalone = standalone
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
+    }
+}
+
+extension ExecutionState {
+    public indirect enum Standalone: Equatable, Sendable {
+        case activity(StandaloneActivity)
     }
 }
 
@@ -2542,6 +2574,7 @@ extension ExecutionState: ProtobufMessage {
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.callbacks") },
+            standalone: try Standalone.load(raw),
             transitionCount: raw.pointee.transition_count,
             buildPlace: raw.pointee.build_place)
     }
@@ -2610,8 +2643,26 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.operations = writer.list(self.operations) { element in writer.present(element) }
         raw.pointee.n_callbacks = self.callbacks.count
         raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
+        self.standalone?.store(in: raw, writer)
         raw.pointee.transition_count = self.transitionCount
         raw.pointee.build_place = self.buildPlace
+    }
+}
+
+extension ExecutionState.Standalone {
+    static func load(_ raw: UnsafeMutablePointer<ExecutionState.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.standalone_case.rawValue {
+        case 70: .activity(try FieldReader.present(raw.pointee.activity, "raftoral.engine.ExecutionState.activity"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<ExecutionState.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .activity(let value):
+            raw.pointee.standalone_case.rawValue = 70
+            raw.pointee.activity = writer.present(value)
+        }
     }
 }
 
@@ -3382,11 +3433,14 @@ public struct ActivityPause: ComparedByEncoding {
     public var milliseconds: Int64
     public var identity: String
     public var reason: String
+    /// The schedule-to-close timeout may end the activity meanwhile.
+    public var keepsDeadline: Bool
 
-    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "") {
+    public init(milliseconds: Int64 = 0, identity: String = "", reason: String = "", keepsDeadline: Bool = false) {
         self.milliseconds = milliseconds
         self.identity = identity
         self.reason = reason
+        self.keepsDeadline = keepsDeadline
     }
 }
 
@@ -3407,13 +3461,15 @@ extension ActivityPause: ProtobufMessage {
         self.init(
             milliseconds: raw.pointee.milliseconds,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.ActivityPause.identity"),
-            reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.ActivityPause.reason"))
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.ActivityPause.reason"),
+            keepsDeadline: raw.pointee.keeps_deadline != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.milliseconds = self.milliseconds
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.reason = writer.text(self.reason)
+        raw.pointee.keeps_deadline = self.keepsDeadline ? 1 : 0
     }
 }
 

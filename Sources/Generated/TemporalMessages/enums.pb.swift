@@ -850,6 +850,9 @@ extension Temporal {
         case unpauseActivity
         case updateActivityOptions
         case resetActivity
+        case terminateActivity
+        case cancelActivity
+        case deleteActivity
         case terminateWorkflow
         case cancelWorkflow
         case signalWorkflow
@@ -864,6 +867,9 @@ extension Temporal {
             case 7: self = .unpauseActivity
             case 8: self = .updateActivityOptions
             case 9: self = .resetActivity
+            case 10: self = .terminateActivity
+            case 11: self = .cancelActivity
+            case 12: self = .deleteActivity
             case 13: self = .terminateWorkflow
             case 14: self = .cancelWorkflow
             case 15: self = .signalWorkflow
@@ -879,6 +885,9 @@ extension Temporal {
             case .unpauseActivity: 7
             case .updateActivityOptions: 8
             case .resetActivity: 9
+            case .terminateActivity: 10
+            case .cancelActivity: 11
+            case .deleteActivity: 12
             case .terminateWorkflow: 13
             case .cancelWorkflow: 14
             case .signalWorkflow: 15
@@ -894,6 +903,7 @@ extension Temporal {
     public enum ExecutionType: ProtobufEnum {
         case unspecified
         case workflow
+        case activity
         /// Of a later version of the contract.
         case unrecognized(Int32)
 
@@ -901,6 +911,7 @@ extension Temporal {
             switch rawValue {
             case 0: self = .unspecified
             case 1: self = .workflow
+            case 2: self = .activity
             default: self = .unrecognized(rawValue)
             }
         }
@@ -909,6 +920,7 @@ extension Temporal {
             switch self {
             case .unspecified: 0
             case .workflow: 1
+            case .activity: 2
             case .unrecognized(let number): number
             }
         }
@@ -1299,6 +1311,108 @@ extension Temporal {
             case .unspecified: 0
             case .answered: 1
             case .failed: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ActivityExecutionStatus: ProtobufEnum {
+        case unspecified
+        case running
+        case completed
+        case failed
+        case canceled
+        case terminated
+        case timedOut
+        case paused
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .running
+            case 2: self = .completed
+            case 3: self = .failed
+            case 4: self = .canceled
+            case 5: self = .terminated
+            case 6: self = .timedOut
+            case 7: self = .paused
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .running: 1
+            case .completed: 2
+            case .failed: 3
+            case .canceled: 4
+            case .terminated: 5
+            case .timedOut: 6
+            case .paused: 7
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ActivityIdConflictPolicy: ProtobufEnum {
+        case unspecified
+        case fail
+        case useExisting
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .fail
+            case 2: self = .useExisting
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .fail: 1
+            case .useExisting: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ActivityIdReusePolicy: ProtobufEnum {
+        case unspecified
+        case allowDuplicate
+        case allowDuplicateFailedOnly
+        case rejectDuplicate
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .allowDuplicate
+            case 2: self = .allowDuplicateFailedOnly
+            case 3: self = .rejectDuplicate
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .allowDuplicate: 1
+            case .allowDuplicateFailedOnly: 2
+            case .rejectDuplicate: 3
             case .unrecognized(let number): number
             }
         }

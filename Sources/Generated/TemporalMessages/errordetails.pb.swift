@@ -48,6 +48,43 @@ extension Temporal.WorkflowExecutionAlreadyStartedFailure: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct ActivityExecutionAlreadyStartedFailure: ComparedByEncoding {
+        public var startRequestID: String
+        public var runID: String
+
+        public init(startRequestID: String = "", runID: String = "") {
+            self.startRequestID = startRequestID
+            self.runID = runID
+        }
+    }
+}
+
+extension Temporal.ActivityExecutionAlreadyStartedFailure: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__errordetails__v1__activity_execution_already_started_failure__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__errordetails__v1__activity_execution_already_started_failure__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            startRequestID: try FieldReader.text(raw.pointee.start_request_id, "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure.start_request_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure.run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.start_request_id = writer.text(self.startRequestID)
+        raw.pointee.run_id = writer.text(self.runID)
+    }
+}
+
+extension Temporal {
     public struct QueryFailedFailure: ComparedByEncoding {
         public var failure: [UInt8]
 

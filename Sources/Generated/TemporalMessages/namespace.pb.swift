@@ -80,16 +80,24 @@ extension Temporal.NamespaceInfo {
         public var workerHeartbeats: Bool
         public var reportedProblemsSearchAttribute: Bool
         public var workflowPause: Bool
+        public var standaloneActivities: Bool
         public var workerPollCompleteOnShutdown: Bool
+        public var standaloneActivityStartDelay: Bool
+        public var standaloneActivityBatchOperations: Bool
+        public var standaloneActivityOperatorCommands: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, workerPollCompleteOnShutdown: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
             self.workerHeartbeats = workerHeartbeats
             self.reportedProblemsSearchAttribute = reportedProblemsSearchAttribute
             self.workflowPause = workflowPause
+            self.standaloneActivities = standaloneActivities
             self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
+            self.standaloneActivityStartDelay = standaloneActivityStartDelay
+            self.standaloneActivityBatchOperations = standaloneActivityBatchOperations
+            self.standaloneActivityOperatorCommands = standaloneActivityOperatorCommands
         }
     }
 }
@@ -106,7 +114,11 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             workerHeartbeats: raw.pointee.worker_heartbeats != 0,
             reportedProblemsSearchAttribute: raw.pointee.reported_problems_search_attribute != 0,
             workflowPause: raw.pointee.workflow_pause != 0,
-            workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0)
+            standaloneActivities: raw.pointee.standalone_activities != 0,
+            workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0,
+            standaloneActivityStartDelay: raw.pointee.standalone_activity_start_delay != 0,
+            standaloneActivityBatchOperations: raw.pointee.standalone_activity_batch_operations != 0,
+            standaloneActivityOperatorCommands: raw.pointee.standalone_activity_operator_commands != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -116,7 +128,11 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
         raw.pointee.reported_problems_search_attribute = self.reportedProblemsSearchAttribute ? 1 : 0
         raw.pointee.workflow_pause = self.workflowPause ? 1 : 0
+        raw.pointee.standalone_activities = self.standaloneActivities ? 1 : 0
         raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
+        raw.pointee.standalone_activity_start_delay = self.standaloneActivityStartDelay ? 1 : 0
+        raw.pointee.standalone_activity_batch_operations = self.standaloneActivityBatchOperations ? 1 : 0
+        raw.pointee.standalone_activity_operator_commands = self.standaloneActivityOperatorCommands ? 1 : 0
     }
 }
 

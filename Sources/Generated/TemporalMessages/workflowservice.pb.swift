@@ -1660,8 +1660,9 @@ extension Temporal {
         public var heartbeatTimeout: Temporal.Duration?
         public var retryPolicy: Temporal.RetryPolicy?
         public var priority: [UInt8]
+        public var activityRunID: String
 
-        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = []) {
+        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "") {
             self.taskToken = taskToken
             self.workflowNamespace = workflowNamespace
             self.workflowType = workflowType
@@ -1680,6 +1681,7 @@ extension Temporal {
             self.heartbeatTimeout = heartbeatTimeout
             self.retryPolicy = retryPolicy
             self.priority = priority
+            self.activityRunID = activityRunID
         }
     }
 }
@@ -1716,7 +1718,8 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout),
             heartbeatTimeout: try FieldReader.message(raw.pointee.heartbeat_timeout),
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            activityRunID: try FieldReader.text(raw.pointee.activity_run_id, "temporal.api.workflowservice.v1.PollActivityTaskQueueResponse.activity_run_id"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1738,6 +1741,7 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
         raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
         raw.pointee.retry_policy = writer.message(self.retryPolicy)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.activity_run_id = writer.text(self.activityRunID)
     }
 }
 
@@ -5070,6 +5074,9 @@ extension Temporal.StartBatchOperationRequest {
         case unpauseActivitiesOperation(Temporal.BatchOperationUnpauseActivities)
         case resetActivitiesOperation(Temporal.BatchOperationResetActivities)
         case updateActivityOptionsOperation(Temporal.BatchOperationUpdateActivityOptions)
+        case cancelActivitiesOperation(Temporal.BatchOperationCancelActivities)
+        case terminateActivitiesOperation(Temporal.BatchOperationTerminateActivities)
+        case deleteActivitiesOperation(Temporal.BatchOperationDeleteActivities)
     }
 }
 
@@ -5123,6 +5130,9 @@ extension Temporal.StartBatchOperationRequest.Operation {
         case 16: .unpauseActivitiesOperation(try FieldReader.present(raw.pointee.unpause_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.unpause_activities_operation"))
         case 17: .resetActivitiesOperation(try FieldReader.present(raw.pointee.reset_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reset_activities_operation"))
         case 18: .updateActivityOptionsOperation(try FieldReader.present(raw.pointee.update_activity_options_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.update_activity_options_operation"))
+        case 19: .cancelActivitiesOperation(try FieldReader.present(raw.pointee.cancel_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.cancel_activities_operation"))
+        case 20: .terminateActivitiesOperation(try FieldReader.present(raw.pointee.terminate_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.terminate_activities_operation"))
+        case 21: .deleteActivitiesOperation(try FieldReader.present(raw.pointee.delete_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.delete_activities_operation"))
         default: nil
         }
     }
@@ -5153,6 +5163,15 @@ extension Temporal.StartBatchOperationRequest.Operation {
         case .updateActivityOptionsOperation(let value):
             raw.pointee.operation_case.rawValue = 18
             raw.pointee.update_activity_options_operation = writer.present(value)
+        case .cancelActivitiesOperation(let value):
+            raw.pointee.operation_case.rawValue = 19
+            raw.pointee.cancel_activities_operation = writer.present(value)
+        case .terminateActivitiesOperation(let value):
+            raw.pointee.operation_case.rawValue = 20
+            raw.pointee.terminate_activities_operation = writer.present(value)
+        case .deleteActivitiesOperation(let value):
+            raw.pointee.operation_case.rawValue = 21
+            raw.pointee.delete_activities_operation = writer.present(value)
         }
     }
 }
@@ -6517,6 +6536,14 @@ public enum TemporalWorkflowServicePath {
     public static let unpauseActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivityExecution"
     public static let resetActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivityExecution"
     public static let updateActivityExecutionOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityExecutionOptions"
+    public static let startActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution"
+    public static let describeActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution"
+    public static let pollActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution"
+    public static let listActivityExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions"
+    public static let countActivityExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions"
+    public static let requestCancelActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution"
+    public static let terminateActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution"
+    public static let deleteActivityExecution = "/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution"
     public static let countWorkers = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkers"
     public static let pauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/PauseActivity"
     public static let unpauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity"
@@ -6871,6 +6898,54 @@ extension Temporal.ResetActivityExecutionRequest: MethodRequest {
 extension Temporal.UpdateActivityExecutionOptionsRequest: MethodRequest {
     package typealias Answer = Temporal.UpdateActivityExecutionOptionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.updateActivityExecutionOptions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.StartActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.StartActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.startActivityExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeActivityExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.PollActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.PollActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.pollActivityExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListActivityExecutionsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListActivityExecutionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listActivityExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CountActivityExecutionsRequest: MethodRequest {
+    package typealias Answer = Temporal.CountActivityExecutionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.countActivityExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.RequestCancelActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.RequestCancelActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.requestCancelActivityExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.TerminateActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.TerminateActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.terminateActivityExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteActivityExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteActivityExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteActivityExecution }
     package var requestedNamespace: String { namespace }
 }
 

@@ -13,6 +13,7 @@ package final class Runs {
         case index(LogIndex)
         /// Without a run id: the newest run.
         case workflow(id: String, runID: String)
+        case standalone(RunKind, id: String, runID: String)
     }
 
     private let group: any Group
@@ -48,14 +49,16 @@ package final class Runs {
         completion: @escaping (Result<Execution?, GRPCStatus>) -> Void
     ) {
         guard let number = engine.namespaces[namespace]?.number else { return completion(.success(nil)) }
+        let section = if case .standalone(let kind, _, _) = name { kind.section(of: number) } else { number }
         let (key, workflowID): (RunName, String) =
             switch name {
             case .index(let index): (.index(index), "")
-            case .workflow(let id, let runID): (RunName(workflowID: id, runID: runID, in: number), id)
+            case .workflow(let id, let runID), .standalone(_, let id, let runID):
+                (RunName(workflowID: id, runID: runID, in: section), id)
             }
         if let run = engine.cache[key] {
             let isFound =
-                engine.exists(run, at: engine.newestMilliseconds) && engine.isRun(run, of: workflowID, in: number)
+                engine.exists(run, at: engine.newestMilliseconds) && engine.isRun(run, of: workflowID, in: section)
             return completion(.success(isFound ? run : nil))
         }
         guard !engine.cache.isAbsent(key) else { return completion(.success(nil)) }
@@ -184,6 +187,16 @@ package final class Runs {
     }
 
     // MARK: - Waiting
+
+    /// After this time a reader who waits gets an empty page and asks again.
+    private static let longPoll = Nanoseconds.seconds(20)
+
+    /// For how long the call may wait, so that an empty answer still reaches the caller.
+    func longPoll(for call: any ServiceCall) -> Nanoseconds {
+        let now = group.node.clock.now
+        let left = call.deadline.map { $0 - min($0, now) } ?? .max
+        return min(Self.longPoll, left / 4 * 3)
+    }
 
     /// Calls `answer` whenever the run may have changed, until it returns true.
     /// - Parameter followsChanges: false when only the end of the run concerns the caller.

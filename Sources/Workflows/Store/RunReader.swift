@@ -138,10 +138,12 @@ package struct RunReader {
     }
 
     func oldestEnd(in namespace: Namespace.Number) throws(StorageError) -> Int64? {
-        try database.first(
-            "SELECT closed_ms FROM run_states WHERE namespace = ? AND closed_ms < ? ORDER BY closed_ms LIMIT 1",
-            [.integer(Int64(namespace)), .integer(RunTables.openMilliseconds)]
-        ) { $0.integer(0) }
+        try RunKind.sections(of: namespace).map { section throws(StorageError) in
+            try database.first(
+                "SELECT closed_ms FROM run_states WHERE namespace = ? AND closed_ms < ? ORDER BY closed_ms LIMIT 1",
+                [.integer(Int64(section)), .integer(RunTables.openMilliseconds)]
+            ) { $0.integer(0) }
+        }.compactMap { $0 }.min()
     }
 
     /// Reads no row of a run.
@@ -152,7 +154,7 @@ package struct RunReader {
                 Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.integer(1))), Int(row.integer(2))
             )
             if status == .running {
-                totals.runningCounts[Namespace.Number(clamping: row.integer(0)), default: 0] += count
+                totals.runningCounts[RunSection(clamping: row.integer(0)).namespace, default: 0] += count
             } else {
                 totals.endedCounts[status.workflowStatus, default: 0] += count
             }

@@ -54,13 +54,21 @@ package enum RunTables {
         CREATE VIEW executions AS SELECT
             run, workflow_id, run_id, type, CASE status \(statusCases) END AS status, started_ms,
             iif(status = 1, 0, closed_ms) AS closed_ms, state, remembered,
-            iif(namespace = 0, '\(defaultNamespace)', (SELECT name FROM namespaces WHERE number = namespace)) AS namespace,
-            iif(queue = '\(Execution.functionQueue)', 'swift', 'temporal') AS kind, queue, parent_id, event_count, history_bytes,
+            iif(\(number) = 0, '\(defaultNamespace)', (SELECT name FROM namespaces WHERE number = \(number))) AS namespace,
+            CASE namespace - \(number) \(kindCases) ELSE iif(queue = '\(Execution.functionQueue)', 'swift', 'temporal') END AS kind,
+            queue, parent_id, event_count, history_bytes,
             datetime(started_ms / 1000, 'unixepoch') AS started,
             iif(status = 1, NULL, datetime(closed_ms / 1000, 'unixepoch')) AS ended
-            FROM run_states WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL);
+            FROM run_states WHERE \(number) NOT IN (SELECT number FROM namespaces WHERE record IS NULL);
         CREATE VIEW execution_events AS SELECT run, first_event, events FROM run_events;
         """
+
+    /// Of the namespace, from the column that has the section.
+    private static let number = "(namespace & \(RunSection.highestNamespace))"
+
+    private static var kindCases: String {
+        RunKind.allCases.dropFirst().map { "WHEN \($0.section(of: 0)) THEN '\($0.noun)'" }.joined(separator: " ")
+    }
 
     private static var statusCases: String {
         (Int32(1)...8).map { "WHEN \($0) THEN '\(Temporal.WorkflowExecutionStatus(rawValue: $0).name)'" }.joined(

@@ -47,7 +47,7 @@ package struct RunWriter {
         if old?.status != state.status {
             if let old { count(old, -1) }
             count(state, 1)
-            if state.status != .running { ends.add(state) }
+            if state.status != .running, state.kind == .workflow { ends.add(state) }
         }
         try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
         let owner = run?.activeOwner
@@ -67,6 +67,7 @@ package struct RunWriter {
         case state.status: try database.execute(Self.change, changing + [index])
         default: try database.execute(Self.ending, end + changing + [index])
         }
+        if let old, state.kind == .activity { try updateOptions(of: index, from: old, to: state) }
         if state.isDeleted, !isActive { return try delete(stored.index) }
         try write(stored.events, of: index)
         for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
@@ -82,10 +83,24 @@ package struct RunWriter {
     private static let ending =
         "UPDATE run_states SET status = ?, closed_ms = ?, closed_index = ?, \(changingColumns) WHERE run = ?"
 
+    /// Operators can change the queue and the start delay of an activity.
+    private func updateOptions(of run: StateValue, from old: ExecutionState, to new: ExecutionState)
+        throws(StorageError)
+    {
+        let queue = new.request.taskQueue?.name ?? ""
+        guard
+            old.executionMilliseconds != new.executionMilliseconds
+                || !queue.isExactly(old.request.taskQueue?.name ?? "")
+        else { return }
+        try database.execute(
+            "UPDATE run_states SET queue = ?, execution_ms = ? WHERE run = ?", .text(queue),
+            .integer(new.executionMilliseconds), run)
+    }
+
     private static func lasting(_ state: ExecutionState) -> [StateValue] {
         func text(_ text: String?) -> StateValue { text.map { .text($0) } ?? .null }
         return [
-            .integer(Int64(state.namespace)), .text(state.request.workflowID), .text(state.runID),
+            .integer(Int64(state.section)), .text(state.request.workflowID), .text(state.runID),
             .text(state.request.workflowType?.name ?? ""), .text(state.request.taskQueue?.name ?? ""),
             .integer(state.startedMilliseconds), .integer(state.executionMilliseconds),
             text(state.parent?.execution.workflowID),
@@ -128,7 +143,7 @@ package struct RunWriter {
     private mutating func count(_ state: ExecutionState, _ change: Int64) {
         let type = UTF8Key(state.request.workflowType?.name ?? "")
         counts[
-            Counted(namespace: Int64(state.namespace), type: type, status: Int64(state.status.rawValue)), default: 0] +=
+            Counted(namespace: Int64(state.section), type: type, status: Int64(state.status.rawValue)), default: 0] +=
             change
     }
 
@@ -166,8 +181,10 @@ package struct RunWriter {
     mutating func deleteRuns(of namespace: Namespace.Number, endedBefore milliseconds: Int64, _ budget: inout Budget)
         throws(StorageError) -> Int64?
     {
-        let number = StateValue.integer(Int64(namespace))
-        try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", [number, .integer(milliseconds)], &budget)
+        for section in RunKind.sections(of: namespace) {
+            let values: [StateValue] = [.integer(Int64(section)), .integer(milliseconds)]
+            try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", values, &budget)
+        }
         return try RunReader(database, group: .firstWorkflows).oldestEnd(in: namespace)
     }
 
@@ -176,7 +193,9 @@ package struct RunWriter {
         while !budget.isSpent,
             let number = try database.first("SELECT number FROM namespaces WHERE record IS NULL", [], { $0.integer(0) })
         {
-            try delete("namespace = ?", [.integer(number)], &budget)
+            for section in RunKind.sections(of: Namespace.Number(clamping: number)) {
+                try delete("namespace = ?", [.integer(Int64(section))], &budget)
+            }
             guard !budget.isSpent else { return }
             try database.execute(
                 "DELETE FROM run_tasks WHERE (\(Self.taskKey)) IN (SELECT \(Self.taskKey) FROM run_tasks WHERE namespace = ? LIMIT ?)",

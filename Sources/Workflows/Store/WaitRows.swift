@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 package struct WaitGroup: Sendable {
     package static let columns = "namespace, wait, kind, type, queue, activity, cause, count"
 
-    package let namespace: Namespace.Number
+    package let section: RunSection
     /// A hash of the next five values, and so the same on all nodes.
     package let id: Int64
     package let kind: Wait.Kind
@@ -17,8 +17,10 @@ package struct WaitGroup: Sendable {
     package let cause: String
     package var count: Int64
 
+    package var namespace: Namespace.Number { section.namespace }
+
     package init(_ wait: Wait, of state: ExecutionState) {
-        (namespace, kind, type) = (state.namespace, wait.kind, state.request.workflowType?.name ?? "")
+        (section, kind, type) = (state.section, wait.kind, state.request.workflowType?.name ?? "")
         (queue, activity, cause, count) = (wait.queue, wait.failingActivity, wait.cause, 0)
         var hash = StableHash()
         hash.add(UInt64(kind.rawValue))
@@ -31,7 +33,7 @@ package struct WaitGroup: Sendable {
 
     /// From a row that begins with `columns`.
     package init(_ row: StateStatement) {
-        (namespace, id) = (Namespace.Number(clamping: row.integer(0)), row.integer(1))
+        (section, id) = (RunSection(clamping: row.integer(0)), row.integer(1))
         kind = Wait.Kind(rawValue: row.integer(2)) ?? .signal
         (type, queue, activity, cause, count) = (row.text(3), row.text(4), row.text(5), row.text(6), row.integer(7))
     }
@@ -81,7 +83,7 @@ struct WaitRows {
         }
         if let run, let wait = run.wait(awaitedMessage: awaitedMessage) {
             let group = WaitGroup(wait, of: run.state)
-            let key = Key(namespace: Int64(group.namespace), id: group.id)
+            let key = Key(namespace: Int64(group.section), id: group.id)
             new = Row(key: key, sinceMilliseconds: wait.sinceMilliseconds, awaitedMessage: awaitedMessage)
             if old?.key != key { groups[key] = group }
         }

@@ -142,13 +142,15 @@ extension TaskDispatcher {
     private func takeOffers(for command: ExecutionCommand, in name: String) -> [TaskOffer] {
         guard isLeading, let namespace = engine.namespaces[name]?.number else { return [] }
         func workflowTask(of run: Execution?) -> [TaskQueueKey] {
-            guard let run, run.isRunning, run.state.workflowTask == nil else { return [] }
+            guard let run, run.isRunning, run.kind == .workflow, run.state.workflowTask == nil else { return [] }
             return [stickyQueue(of: run) ?? run.workflowQueue]
         }
         let keys: [TaskQueueKey]
         switch command {
         case .start(let start) where !start.request.requestEagerExecution:
             keys = [TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .workflow)]
+        case .startStandaloneActivity(let start) where start.request.startDelay.milliseconds == 0:
+            keys = [TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .activity)]
         case .signal(let signal):
             let execution = signal.request.workflowExecution
             keys = workflowTask(

@@ -33,6 +33,16 @@ extension ExecutionRejection {
             )
         // SDKs know this case by the details of a workflow that has started already.
         case .scheduleExists(let id): Self.exists("schedule \"\(id)\" is already registered", .init())
+        case .standaloneExists(let kind, let runID, let requestID):
+            (
+                GRPCStatus(
+                    .alreadyExists,
+                    "\(kind.noun) execution already started: run \(runID) has this id. Choose another id, or other id policies"
+                ),
+                StatusDetails(
+                    "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure",
+                    Temporal.ActivityExecutionAlreadyStartedFailure(startRequestID: requestID, runID: runID).encoded())
+            )
         case .outdated:
             (GRPCStatus(.unavailable, "the cluster has changed while the request was on its way: try again"), nil)
         case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)

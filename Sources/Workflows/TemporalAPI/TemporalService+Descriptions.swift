@@ -91,6 +91,12 @@ extension Temporal.Timestamp {
 }
 
 extension PendingActivity {
+    package var runState: Temporal.PendingActivityState {
+        if cancelRequestedEventID > 0 { return .cancelRequested }
+        if startedIndex > 0 { return pause == nil ? .started : .pauseRequested }
+        return pause == nil ? .scheduled : .paused
+    }
+
     fileprivate var info: Temporal.PendingActivityInfo {
         func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
             milliseconds == 0 ? nil : Temporal.Timestamp(milliseconds: milliseconds)
@@ -101,11 +107,7 @@ extension PendingActivity {
         let close = attributes.scheduleToCloseTimeout.milliseconds
         return Temporal.PendingActivityInfo(
             activityID: attributes.activityID, activityType: attributes.activityType,
-            state: cancelRequestedEventID > 0
-                ? .cancelRequested
-                : pause != nil
-                    ? (isStarted ? .pauseRequested : .paused)
-                    : isStarted ? .started : .scheduled,
+            state: runState,
             heartbeatDetails: heartbeatDetails,
             lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
                 ? nil : time(heartbeatMilliseconds),

@@ -5,8 +5,6 @@ import RaftoralTemporalMessages
 
 // Reading histories: page by page, and waiting for what comes next. This is how clients wait for results.
 extension TemporalService {
-    /// After this time a reader who waits gets an empty page and asks again.
-    private static let longPoll = Nanoseconds.seconds(20)
     /// Clients that show histories to people. They get no events of a transient task, so that the failure that the task repeats
     /// stays the last event. SDKs get these events, because workers fetch the pages of a task with the same call.
     private static let viewers: Set = ["temporal-cli", "temporal-ui"]
@@ -92,8 +90,6 @@ extension TemporalService {
         for run: Execution, _ first: Int64, _ request: Temporal.GetWorkflowExecutionHistoryRequest,
         _ call: any ServiceCall
     ) {
-        let now = node.clock.now
-        let left = call.deadline.map { $0 - min($0, now) } ?? .max
         let index = run.id.index
         let giveEmptyPage = {
             let position = HistoryPosition(run: index, nextEventID: first)
@@ -101,7 +97,7 @@ extension TemporalService {
         }
         runs.wait(
             for: run, followsChanges: request.historyEventFilterType != .closeEvent, call,
-            timeout: (min(Self.longPoll, left / 4 * 3), giveEmptyPage)
+            timeout: (runs.longPoll(for: call), giveEmptyPage)
         ) { run, _ in answer(request, run, first, call) }
     }
 

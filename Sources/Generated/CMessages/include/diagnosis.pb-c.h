@@ -169,13 +169,18 @@ struct  Raftoral__GetOverviewResponse
   size_t n_namespaces;
   char **namespaces;
   /*
+   * of activities without a workflow, which the other counts leave out
+   */
+  uint64_t running_activity_count;
+  uint64_t stuck_activity_count;
+  /*
    * of the caller in the namespace: reader, operator or admin
    */
   char *role;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -224,6 +229,10 @@ struct  Raftoral__Problem
    * of the worker whose task has failed first
    */
   char *build_id;
+  /*
+   * its runs are activities without a workflow, and `query` is for their list
+   */
+  protobuf_c_boolean is_of_activities;
   char *workflow_id;
   /*
    * as Temporal's API has it
@@ -232,7 +241,7 @@ struct  Raftoral__Problem
 };
 #define RAFTORAL__PROBLEM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__problem__descriptor) \
-    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WaitCount

@@ -15,9 +15,13 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "common.pb-c.h"
+#include "enums.pb-c.h"
 #include "taskqueue.pb-c.h"
 
 typedef struct Temporal__Api__Activity__V1__ActivityOptions Temporal__Api__Activity__V1__ActivityOptions;
+typedef struct Temporal__Api__Activity__V1__ActivityExecutionOutcome Temporal__Api__Activity__V1__ActivityExecutionOutcome;
+typedef struct Temporal__Api__Activity__V1__ActivityExecutionInfo Temporal__Api__Activity__V1__ActivityExecutionInfo;
+typedef struct Temporal__Api__Activity__V1__ActivityExecutionListInfo Temporal__Api__Activity__V1__ActivityExecutionListInfo;
 
 
 /* --- enums --- */
@@ -40,6 +44,7 @@ struct  Temporal__Api__Activity__V1__ActivityOptions
   Temporal__Api__Common__V1__Duration *start_to_close_timeout;
   Temporal__Api__Common__V1__Duration *heartbeat_timeout;
   Temporal__Api__Common__V1__RetryPolicy *retry_policy;
+  Temporal__Api__Common__V1__Duration *start_delay;
   Temporal__Api__Activity__V1__ActivityOptions__PriorityCase _priority_case;
   union {
     ProtobufCBinaryData priority;
@@ -47,7 +52,93 @@ struct  Temporal__Api__Activity__V1__ActivityOptions
 };
 #define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_options__descriptor) \
-    , NULL, NULL, NULL, NULL, NULL, NULL, TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY__NOT_SET, {0} }
+    , NULL, NULL, NULL, NULL, NULL, NULL, NULL, TEMPORAL__API__ACTIVITY__V1__ACTIVITY_OPTIONS___PRIORITY__NOT_SET, {0} }
+
+
+typedef enum {
+  TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__VALUE__NOT_SET = 0,
+  TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__VALUE_RESULT = 1,
+  TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__VALUE_FAILURE = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__VALUE__CASE)
+} Temporal__Api__Activity__V1__ActivityExecutionOutcome__ValueCase;
+
+struct  Temporal__Api__Activity__V1__ActivityExecutionOutcome
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__RetryState retry_state;
+  Temporal__Api__Activity__V1__ActivityExecutionOutcome__ValueCase value_case;
+  union {
+    ProtobufCBinaryData result;
+    ProtobufCBinaryData failure;
+  };
+};
+#define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_execution_outcome__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__RETRY_STATE__RETRY_STATE_UNSPECIFIED, TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_OUTCOME__VALUE__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Activity__V1__ActivityExecutionInfo
+{
+  ProtobufCMessage base;
+  char *activity_id;
+  char *run_id;
+  Temporal__Api__Common__V1__ActivityType *activity_type;
+  Temporal__Api__Enums__V1__ActivityExecutionStatus status;
+  Temporal__Api__Enums__V1__PendingActivityState run_state;
+  char *task_queue;
+  Temporal__Api__Common__V1__Duration *schedule_to_close_timeout;
+  Temporal__Api__Common__V1__Duration *schedule_to_start_timeout;
+  Temporal__Api__Common__V1__Duration *start_to_close_timeout;
+  Temporal__Api__Common__V1__Duration *heartbeat_timeout;
+  Temporal__Api__Common__V1__RetryPolicy *retry_policy;
+  ProtobufCBinaryData heartbeat_details;
+  Temporal__Api__Common__V1__Timestamp *last_heartbeat_time;
+  Temporal__Api__Common__V1__Timestamp *last_started_time;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Duration *execution_duration;
+  Temporal__Api__Common__V1__Timestamp *schedule_time;
+  Temporal__Api__Common__V1__Timestamp *expiration_time;
+  Temporal__Api__Common__V1__Timestamp *close_time;
+  ProtobufCBinaryData last_failure;
+  char *last_worker_identity;
+  Temporal__Api__Common__V1__Duration *current_retry_interval;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+  ProtobufCBinaryData priority;
+  int64_t state_transition_count;
+  Temporal__Api__Common__V1__SearchAttributes *search_attributes;
+  ProtobufCBinaryData header;
+  ProtobufCBinaryData user_metadata;
+  char *canceled_reason;
+  size_t n_links;
+  ProtobufCBinaryData *links;
+  int64_t total_heartbeat_count;
+  Temporal__Api__Common__V1__Duration *start_delay;
+  Temporal__Api__Common__V1__Timestamp *execution_time;
+};
+#define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_execution_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, {0,NULL}, 0, NULL, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, NULL }
+
+
+struct  Temporal__Api__Activity__V1__ActivityExecutionListInfo
+{
+  ProtobufCMessage base;
+  char *activity_id;
+  char *run_id;
+  Temporal__Api__Common__V1__ActivityType *activity_type;
+  Temporal__Api__Common__V1__Timestamp *schedule_time;
+  Temporal__Api__Common__V1__Timestamp *close_time;
+  Temporal__Api__Enums__V1__ActivityExecutionStatus status;
+  Temporal__Api__Common__V1__SearchAttributes *search_attributes;
+  char *task_queue;
+  int64_t state_transition_count;
+  Temporal__Api__Common__V1__Duration *execution_duration;
+  Temporal__Api__Common__V1__Timestamp *execution_time;
+};
+#define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_LIST_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_execution_list_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, 0, NULL, NULL }
 
 
 /* Temporal__Api__Activity__V1__ActivityOptions methods */
@@ -69,10 +160,76 @@ Temporal__Api__Activity__V1__ActivityOptions *
 void   temporal__api__activity__v1__activity_options__free_unpacked
                      (Temporal__Api__Activity__V1__ActivityOptions *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Activity__V1__ActivityExecutionOutcome methods */
+void   temporal__api__activity__v1__activity_execution_outcome__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome         *message);
+size_t temporal__api__activity__v1__activity_execution_outcome__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message);
+size_t temporal__api__activity__v1__activity_execution_outcome__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message,
+                      uint8_t             *out);
+size_t temporal__api__activity__v1__activity_execution_outcome__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionOutcome   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Activity__V1__ActivityExecutionOutcome *
+       temporal__api__activity__v1__activity_execution_outcome__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__activity__v1__activity_execution_outcome__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Activity__V1__ActivityExecutionInfo methods */
+void   temporal__api__activity__v1__activity_execution_info__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionInfo         *message);
+size_t temporal__api__activity__v1__activity_execution_info__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message);
+size_t temporal__api__activity__v1__activity_execution_info__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__activity__v1__activity_execution_info__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Activity__V1__ActivityExecutionInfo *
+       temporal__api__activity__v1__activity_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__activity__v1__activity_execution_info__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Activity__V1__ActivityExecutionListInfo methods */
+void   temporal__api__activity__v1__activity_execution_list_info__init
+                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo         *message);
+size_t temporal__api__activity__v1__activity_execution_list_info__get_packed_size
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message);
+size_t temporal__api__activity__v1__activity_execution_list_info__pack
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__activity__v1__activity_execution_list_info__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__ActivityExecutionListInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Activity__V1__ActivityExecutionListInfo *
+       temporal__api__activity__v1__activity_execution_list_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__activity__v1__activity_execution_list_info__free_unpacked
+                     (Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Activity__V1__ActivityOptions_Closure)
                  (const Temporal__Api__Activity__V1__ActivityOptions *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Activity__V1__ActivityExecutionOutcome_Closure)
+                 (const Temporal__Api__Activity__V1__ActivityExecutionOutcome *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Activity__V1__ActivityExecutionInfo_Closure)
+                 (const Temporal__Api__Activity__V1__ActivityExecutionInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Activity__V1__ActivityExecutionListInfo_Closure)
+                 (const Temporal__Api__Activity__V1__ActivityExecutionListInfo *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -81,6 +238,9 @@ typedef void (*Temporal__Api__Activity__V1__ActivityOptions_Closure)
 /* --- descriptors --- */
 
 extern const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_options__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_outcome__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_list_info__descriptor;
 
 PROTOBUF_C__END_DECLS
 

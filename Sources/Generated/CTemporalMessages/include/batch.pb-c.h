@@ -20,6 +20,9 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Temporal__Api__Batch__V1__BatchOperationInfo Temporal__Api__Batch__V1__BatchOperationInfo;
 typedef struct Temporal__Api__Batch__V1__BatchOperationTermination Temporal__Api__Batch__V1__BatchOperationTermination;
+typedef struct Temporal__Api__Batch__V1__BatchOperationCancelActivities Temporal__Api__Batch__V1__BatchOperationCancelActivities;
+typedef struct Temporal__Api__Batch__V1__BatchOperationTerminateActivities Temporal__Api__Batch__V1__BatchOperationTerminateActivities;
+typedef struct Temporal__Api__Batch__V1__BatchOperationDeleteActivities Temporal__Api__Batch__V1__BatchOperationDeleteActivities;
 typedef struct Temporal__Api__Batch__V1__BatchOperationSignal Temporal__Api__Batch__V1__BatchOperationSignal;
 typedef struct Temporal__Api__Batch__V1__BatchOperationCancellation Temporal__Api__Batch__V1__BatchOperationCancellation;
 typedef struct Temporal__Api__Batch__V1__BatchOperationDeletion Temporal__Api__Batch__V1__BatchOperationDeletion;
@@ -57,6 +60,37 @@ struct  Temporal__Api__Batch__V1__BatchOperationTermination
 #define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_TERMINATION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_termination__descriptor) \
     , {0,NULL}, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Batch__V1__BatchOperationCancelActivities
+{
+  ProtobufCMessage base;
+  char *identity;
+  char *reason;
+};
+#define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_CANCEL_ACTIVITIES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_cancel_activities__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Batch__V1__BatchOperationTerminateActivities
+{
+  ProtobufCMessage base;
+  char *identity;
+  char *reason;
+};
+#define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_TERMINATE_ACTIVITIES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_terminate_activities__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Batch__V1__BatchOperationDeleteActivities
+{
+  ProtobufCMessage base;
+};
+#define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_DELETE_ACTIVITIES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_delete_activities__descriptor) \
+     }
 
 
 struct  Temporal__Api__Batch__V1__BatchOperationSignal
@@ -219,6 +253,63 @@ Temporal__Api__Batch__V1__BatchOperationTermination *
 void   temporal__api__batch__v1__batch_operation_termination__free_unpacked
                      (Temporal__Api__Batch__V1__BatchOperationTermination *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Batch__V1__BatchOperationCancelActivities methods */
+void   temporal__api__batch__v1__batch_operation_cancel_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities         *message);
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message);
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message,
+                      uint8_t             *out);
+size_t temporal__api__batch__v1__batch_operation_cancel_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationCancelActivities   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Batch__V1__BatchOperationCancelActivities *
+       temporal__api__batch__v1__batch_operation_cancel_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__batch__v1__batch_operation_cancel_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Batch__V1__BatchOperationTerminateActivities methods */
+void   temporal__api__batch__v1__batch_operation_terminate_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities         *message);
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message);
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message,
+                      uint8_t             *out);
+size_t temporal__api__batch__v1__batch_operation_terminate_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Batch__V1__BatchOperationTerminateActivities *
+       temporal__api__batch__v1__batch_operation_terminate_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__batch__v1__batch_operation_terminate_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Batch__V1__BatchOperationDeleteActivities methods */
+void   temporal__api__batch__v1__batch_operation_delete_activities__init
+                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities         *message);
+size_t temporal__api__batch__v1__batch_operation_delete_activities__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message);
+size_t temporal__api__batch__v1__batch_operation_delete_activities__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message,
+                      uint8_t             *out);
+size_t temporal__api__batch__v1__batch_operation_delete_activities__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Batch__V1__BatchOperationDeleteActivities *
+       temporal__api__batch__v1__batch_operation_delete_activities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__batch__v1__batch_operation_delete_activities__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationSignal methods */
 void   temporal__api__batch__v1__batch_operation_signal__init
                      (Temporal__Api__Batch__V1__BatchOperationSignal         *message);
@@ -360,6 +451,15 @@ typedef void (*Temporal__Api__Batch__V1__BatchOperationInfo_Closure)
 typedef void (*Temporal__Api__Batch__V1__BatchOperationTermination_Closure)
                  (const Temporal__Api__Batch__V1__BatchOperationTermination *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Batch__V1__BatchOperationCancelActivities_Closure)
+                 (const Temporal__Api__Batch__V1__BatchOperationCancelActivities *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Batch__V1__BatchOperationTerminateActivities_Closure)
+                 (const Temporal__Api__Batch__V1__BatchOperationTerminateActivities *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Batch__V1__BatchOperationDeleteActivities_Closure)
+                 (const Temporal__Api__Batch__V1__BatchOperationDeleteActivities *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Batch__V1__BatchOperationSignal_Closure)
                  (const Temporal__Api__Batch__V1__BatchOperationSignal *message,
                   void *closure_data);
@@ -389,6 +489,9 @@ typedef void (*Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions_Clo
 
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_termination__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_cancel_activities__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_terminate_activities__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_delete_activities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_signal__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_cancellation__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_deletion__descriptor;

@@ -40,8 +40,8 @@ typedef struct Temporal__Api__Common__V1__Link Temporal__Api__Common__V1__Link;
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent Temporal__Api__Common__V1__Link__WorkflowEvent;
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference Temporal__Api__Common__V1__Link__WorkflowEvent__EventReference;
 typedef struct Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReference;
-typedef struct Temporal__Api__Common__V1__Link__Workflow Temporal__Api__Common__V1__Link__Workflow;
 typedef struct Temporal__Api__Common__V1__Link__Activity Temporal__Api__Common__V1__Link__Activity;
+typedef struct Temporal__Api__Common__V1__Link__Workflow Temporal__Api__Common__V1__Link__Workflow;
 typedef struct Temporal__Api__Common__V1__Link__NexusOperation Temporal__Api__Common__V1__Link__NexusOperation;
 typedef struct Temporal__Api__Common__V1__Callback Temporal__Api__Common__V1__Callback;
 typedef struct Temporal__Api__Common__V1__Callback__Nexus Temporal__Api__Common__V1__Callback__Nexus;
@@ -362,6 +362,18 @@ struct  Temporal__Api__Common__V1__Link__WorkflowEvent
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__COMMON__V1__LINK__WORKFLOW_EVENT__REFERENCE__NOT_SET, {0} }
 
 
+struct  Temporal__Api__Common__V1__Link__Activity
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *activity_id;
+  char *run_id;
+};
+#define TEMPORAL__API__COMMON__V1__LINK__ACTIVITY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__activity__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 struct  Temporal__Api__Common__V1__Link__Workflow
 {
   ProtobufCMessage base;
@@ -373,18 +385,6 @@ struct  Temporal__Api__Common__V1__Link__Workflow
 #define TEMPORAL__API__COMMON__V1__LINK__WORKFLOW__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__workflow__descriptor) \
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
-
-
-struct  Temporal__Api__Common__V1__Link__Activity
-{
-  ProtobufCMessage base;
-  char *namespace_;
-  char *activity_id;
-  char *run_id;
-};
-#define TEMPORAL__API__COMMON__V1__LINK__ACTIVITY__INIT \
- { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__link__activity__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Common__V1__Link__NexusOperation
@@ -806,12 +806,12 @@ void   temporal__api__common__v1__link__workflow_event__request_id_reference__in
 /* Temporal__Api__Common__V1__Link__WorkflowEvent methods */
 void   temporal__api__common__v1__link__workflow_event__init
                      (Temporal__Api__Common__V1__Link__WorkflowEvent         *message);
-/* Temporal__Api__Common__V1__Link__Workflow methods */
-void   temporal__api__common__v1__link__workflow__init
-                     (Temporal__Api__Common__V1__Link__Workflow         *message);
 /* Temporal__Api__Common__V1__Link__Activity methods */
 void   temporal__api__common__v1__link__activity__init
                      (Temporal__Api__Common__V1__Link__Activity         *message);
+/* Temporal__Api__Common__V1__Link__Workflow methods */
+void   temporal__api__common__v1__link__workflow__init
+                     (Temporal__Api__Common__V1__Link__Workflow         *message);
 /* Temporal__Api__Common__V1__Link__NexusOperation methods */
 void   temporal__api__common__v1__link__nexus_operation__init
                      (Temporal__Api__Common__V1__Link__NexusOperation         *message);
@@ -930,11 +930,11 @@ typedef void (*Temporal__Api__Common__V1__Link__WorkflowEvent__RequestIdReferenc
 typedef void (*Temporal__Api__Common__V1__Link__WorkflowEvent_Closure)
                  (const Temporal__Api__Common__V1__Link__WorkflowEvent *message,
                   void *closure_data);
-typedef void (*Temporal__Api__Common__V1__Link__Workflow_Closure)
-                 (const Temporal__Api__Common__V1__Link__Workflow *message,
-                  void *closure_data);
 typedef void (*Temporal__Api__Common__V1__Link__Activity_Closure)
                  (const Temporal__Api__Common__V1__Link__Activity *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Common__V1__Link__Workflow_Closure)
+                 (const Temporal__Api__Common__V1__Link__Workflow *message,
                   void *closure_data);
 typedef void (*Temporal__Api__Common__V1__Link__NexusOperation_Closure)
                  (const Temporal__Api__Common__V1__Link__NexusOperation *message,
@@ -981,8 +981,8 @@ extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__descrip
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__event_reference__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow_event__request_id_reference__descriptor;
-extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__activity__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__workflow__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__link__nexus_operation__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__callback__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__callback__nexus__descriptor;

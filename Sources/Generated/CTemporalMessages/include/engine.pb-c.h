@@ -20,6 +20,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "history.pb-c.h"
 #include "operations.pb-c.h"
 #include "scheduler.pb-c.h"
+#include "standalone.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
 #include "workflow.pb-c.h"
@@ -172,6 +173,10 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_ENDPOINT = 81,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_NEXUS_ATTEMPT = 82,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_COMPLETE_OPERATION = 83,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_STANDALONE_ACTIVITY = 70,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CANCEL_STANDALONE_ACTIVITY = 71,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TERMINATE_STANDALONE_ACTIVITY = 72,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_STANDALONE_ACTIVITY = 73,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
@@ -300,6 +305,22 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__CompleteOperation *complete_operation;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__StartStandaloneActivity *start_standalone_activity;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__CancelStandaloneActivity *cancel_standalone_activity;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__TerminateStandaloneActivity *terminate_standalone_activity;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteStandaloneActivity *delete_standalone_activity;
     /*
      * likewise
      */
@@ -1329,6 +1350,12 @@ struct  Raftoral__Engine__HistoryPosition
     , 0, 0 }
 
 
+typedef enum {
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET = 0,
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_ACTIVITY = 70
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__CASE)
+} Raftoral__Engine__ExecutionState__StandaloneCase;
+
 /*
  * What a run needs to continue, without its history. Kept in memory in this form, and stored as it is.
  */
@@ -1505,10 +1532,14 @@ struct  Raftoral__Engine__ExecutionState
    * from 1, in `reset_points`: the build that has completed the last workflow task
    */
   int32_t build_place;
+  Raftoral__Engine__ExecutionState__StandaloneCase standalone_case;
+  union {
+    Raftoral__Engine__StandaloneActivity *activity;
+  };
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -1858,10 +1889,14 @@ struct  Raftoral__Engine__ActivityPause
   int64_t milliseconds;
   char *identity;
   char *reason;
+  /*
+   * the schedule-to-close timeout may end the activity meanwhile
+   */
+  protobuf_c_boolean keeps_deadline;
 };
 #define RAFTORAL__ENGINE__ACTIVITY_PAUSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__activity_pause__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__PendingTimer

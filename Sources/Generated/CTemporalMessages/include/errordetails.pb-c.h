@@ -18,6 +18,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "enums.pb-c.h"
 
 typedef struct Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure;
+typedef struct Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure;
 typedef struct Temporal__Api__Errordetails__V1__QueryFailedFailure Temporal__Api__Errordetails__V1__QueryFailedFailure;
 typedef struct Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure Temporal__Api__Errordetails__V1__NamespaceNotFoundFailure;
 typedef struct Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure Temporal__Api__Errordetails__V1__NamespaceInvalidStateFailure;
@@ -41,6 +42,17 @@ struct  Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure
 #define TEMPORAL__API__ERRORDETAILS__V1__WORKFLOW_EXECUTION_ALREADY_STARTED_FAILURE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor) \
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure
+{
+  ProtobufCMessage base;
+  char *start_request_id;
+  char *run_id;
+};
+#define TEMPORAL__API__ERRORDETAILS__V1__ACTIVITY_EXECUTION_ALREADY_STARTED_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Errordetails__V1__QueryFailedFailure
@@ -127,6 +139,25 @@ Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *
                       const uint8_t       *data);
 void   temporal__api__errordetails__v1__workflow_execution_already_started_failure__free_unpacked
                      (Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure methods */
+void   temporal__api__errordetails__v1__activity_execution_already_started_failure__init
+                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure         *message);
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__get_packed_size
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message);
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message,
+                      uint8_t             *out);
+size_t temporal__api__errordetails__v1__activity_execution_already_started_failure__pack_to_buffer
+                     (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *
+       temporal__api__errordetails__v1__activity_execution_already_started_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__errordetails__v1__activity_execution_already_started_failure__free_unpacked
+                     (Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
                       ProtobufCAllocator *allocator);
 /* Temporal__Api__Errordetails__V1__QueryFailedFailure methods */
 void   temporal__api__errordetails__v1__query_failed_failure__init
@@ -231,6 +262,9 @@ void   temporal__api__errordetails__v1__resource_exhausted_failure__free_unpacke
 typedef void (*Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure_Closure)
                  (const Temporal__Api__Errordetails__V1__WorkflowExecutionAlreadyStartedFailure *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure_Closure)
+                 (const Temporal__Api__Errordetails__V1__ActivityExecutionAlreadyStartedFailure *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Errordetails__V1__QueryFailedFailure_Closure)
                  (const Temporal__Api__Errordetails__V1__QueryFailedFailure *message,
                   void *closure_data);
@@ -256,6 +290,7 @@ typedef void (*Temporal__Api__Errordetails__V1__ResourceExhaustedFailure_Closure
 /* --- descriptors --- */
 
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__workflow_execution_already_started_failure__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__activity_execution_already_started_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__query_failed_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_not_found_failure__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__errordetails__v1__namespace_invalid_state_failure__descriptor;

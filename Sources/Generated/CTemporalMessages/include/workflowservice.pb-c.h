@@ -15,6 +15,7 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "activity.pb-c.h"
+#include "activitycalls.pb-c.h"
 #include "batch.pb-c.h"
 #include "command.pb-c.h"
 #include "common.pb-c.h"
@@ -762,10 +763,11 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse
   Temporal__Api__Common__V1__Duration *heartbeat_timeout;
   Temporal__Api__Common__V1__RetryPolicy *retry_policy;
   ProtobufCBinaryData priority;
+  char *activity_run_id;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor) \
-    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL} }
+    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest
@@ -1844,7 +1846,10 @@ typedef enum {
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_OPERATION = 14,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UNPAUSE_ACTIVITIES_OPERATION = 16,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_ACTIVITIES_OPERATION = 17,
-  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UPDATE_ACTIVITY_OPTIONS_OPERATION = 18
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UPDATE_ACTIVITY_OPTIONS_OPERATION = 18,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_CANCEL_ACTIVITIES_OPERATION = 19,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_TERMINATE_ACTIVITIES_OPERATION = 20,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_DELETE_ACTIVITIES_OPERATION = 21
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION__CASE)
 } Temporal__Api__Workflowservice__V1__StartBatchOperationRequest__OperationCase;
 
@@ -1870,6 +1875,9 @@ struct  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest
     Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *unpause_activities_operation;
     Temporal__Api__Batch__V1__BatchOperationResetActivities *reset_activities_operation;
     Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *update_activity_options_operation;
+    Temporal__Api__Batch__V1__BatchOperationCancelActivities *cancel_activities_operation;
+    Temporal__Api__Batch__V1__BatchOperationTerminateActivities *terminate_activities_operation;
+    Temporal__Api__Batch__V1__BatchOperationDeleteActivities *delete_activities_operation;
   };
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__INIT \
@@ -5509,6 +5517,38 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                             const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
                                             Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse_Closure closure,
                                             void *closure_data);
+  void (*start_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *input,
+                                   Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse_Closure closure,
+                                   void *closure_data);
+  void (*describe_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                      const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *input,
+                                      Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse_Closure closure,
+                                      void *closure_data);
+  void (*poll_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                  const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *input,
+                                  Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse_Closure closure,
+                                  void *closure_data);
+  void (*list_activity_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *input,
+                                   Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse_Closure closure,
+                                   void *closure_data);
+  void (*count_activity_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                    const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *input,
+                                    Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse_Closure closure,
+                                    void *closure_data);
+  void (*request_cancel_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                            const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *input,
+                                            Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse_Closure closure,
+                                            void *closure_data);
+  void (*terminate_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                       const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *input,
+                                       Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse_Closure closure,
+                                       void *closure_data);
+  void (*delete_activity_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                    const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *input,
+                                    Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse_Closure closure,
+                                    void *closure_data);
   void (*count_workers)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                         const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
                         Temporal__Api__Workflowservice__V1__CountWorkersResponse_Closure closure,
@@ -5642,6 +5682,14 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## unpause_activity_execution,\
       function_prefix__ ## reset_activity_execution,\
       function_prefix__ ## update_activity_execution_options,\
+      function_prefix__ ## start_activity_execution,\
+      function_prefix__ ## describe_activity_execution,\
+      function_prefix__ ## poll_activity_execution,\
+      function_prefix__ ## list_activity_executions,\
+      function_prefix__ ## count_activity_executions,\
+      function_prefix__ ## request_cancel_activity_execution,\
+      function_prefix__ ## terminate_activity_execution,\
+      function_prefix__ ## delete_activity_execution,\
       function_prefix__ ## count_workers,\
       function_prefix__ ## pause_activity,\
       function_prefix__ ## unpause_activity,\
@@ -5887,6 +5935,38 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
                                                                                              Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsResponse_Closure closure,
                                                                                              void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__start_activity_execution(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_activity_execution(ProtobufCService *service,
+                                                                                       const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *input,
+                                                                                       Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse_Closure closure,
+                                                                                       void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__poll_activity_execution(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse_Closure closure,
+                                                                                   void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_activity_executions(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__ListActivityExecutionsResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__count_activity_executions(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__CountActivityExecutionsResponse_Closure closure,
+                                                                                     void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__request_cancel_activity_execution(ProtobufCService *service,
+                                                                                             const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *input,
+                                                                                             Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionResponse_Closure closure,
+                                                                                             void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__terminate_activity_execution(ProtobufCService *service,
+                                                                                        const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *input,
+                                                                                        Temporal__Api__Workflowservice__V1__TerminateActivityExecutionResponse_Closure closure,
+                                                                                        void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_activity_execution(ProtobufCService *service,
+                                                                                     const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *input,
+                                                                                     Temporal__Api__Workflowservice__V1__DeleteActivityExecutionResponse_Closure closure,
+                                                                                     void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
                                                                          Temporal__Api__Workflowservice__V1__CountWorkersResponse_Closure closure,

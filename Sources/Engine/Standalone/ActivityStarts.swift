@@ -1,0 +1,132 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// An activity without a workflow is a run with one activity and no workflow task. Its history has the event that schedules the
+// activity, and at its end one with the outcome. No caller reads these events.
+extension ExecutionMachine {
+    func apply(
+        _ start: ExecutionCommand.StartStandaloneActivity, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        guard rules.readsStore else { throw .outdated }
+        let request = start.request
+        if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
+        if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
+        if let last = lookUp(.activity, id: request.activityID), try stands(last, for: request, &change) {
+            return .started(last.id.index, runID: last.state.runID, isNew: false)
+        }
+        try requireCapacity(change)
+        var attributes = request.searchAttributes
+        attributes?.addTypes(searchAttributes)
+        let delay = request.startDelay.milliseconds
+        var state = ExecutionState(
+            runID: start.runID,
+            request: .init(
+                workflowID: request.activityID, workflowType: .init(name: request.activityType?.name ?? ""),
+                taskQueue: .init(name: request.taskQueue?.name ?? ""), requestID: request.requestID,
+                searchAttributes: attributes),
+            status: .running, startedMilliseconds: change.now, executionMilliseconds: change.now + delay)
+        state.standalone = .activity(StandaloneActivity(firstDelayMilliseconds: delay))
+        return update(insert(state, change), &change) { run, change in
+            run.schedule(request, &change)
+            return .started(run.id.index, runID: start.runID, isNew: true)
+        }
+    }
+
+    /// Whether the start gets the last run of its id instead of a new one.
+    private func stands(
+        _ last: Execution, for request: Temporal.StartActivityExecutionRequest, _ change: inout Change
+    ) throws(ExecutionRejection) -> Bool {
+        let requestID = change.injectedBugs.forgetsActivityStarts && !last.isRunning ? "" : request.requestID
+        if !requestID.isEmpty, last.request.requestID.isExactly(requestID) || last.hasAttached(requestID) {
+            return true
+        }
+        if !last.isRunning, request.mayReuse(last.state.status) { return false }
+        guard last.isRunning, request.idConflictPolicy == .useExisting else {
+            throw .standaloneExists(.activity, runID: last.state.runID, startRequestID: last.request.requestID)
+        }
+        guard let options = request.onConflictOptions else { return true }
+        try update(last, &change) { run, _ throws(ExecutionRejection) in
+            try run.attach(request, options)
+            return .done
+        }
+        return true
+    }
+}
+
+extension Execution {
+    /// Links that later starts attach to an activity without a workflow.
+    static let attachedLinkCountMax = 200
+
+    fileprivate func schedule(_ asked: Temporal.StartActivityExecutionRequest, _ change: inout Change) {
+        var activity = asked.command
+        activity.fillTimeouts(runTimeout: 0)
+        activity.retryPolicy = (asked.retryPolicy ?? Temporal.RetryPolicy()).filled
+        let event = Temporal.ActivityTaskScheduledEventAttributes(
+            activityID: activity.activityID, activityType: activity.activityType, taskQueue: activity.taskQueue,
+            header: asked.header, input: asked.input, scheduleToCloseTimeout: activity.scheduleToCloseTimeout,
+            scheduleToStartTimeout: activity.scheduleToStartTimeout, startToCloseTimeout: activity.startToCloseTimeout,
+            heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy, priority: activity.priority)
+        let eventID = append(
+            .activityTaskScheduledEventAttributes(event), change, userMetadata: asked.userMetadata, links: asked.links)
+        // The timeouts count from the end of the start delay.
+        let due = state.executionMilliseconds
+        activities.append(
+            PendingActivity(
+                scheduledEventID: eventID, attributes: activity, attempt: 1, scheduledMilliseconds: due,
+                attemptMilliseconds: due, isQueued: due == change.now, optionByteCount: Int64(activity.optionByteCount))
+        )
+        if due == change.now { change.effects.append(.activityQueued(id.index, scheduledEventID: eventID)) }
+    }
+
+    fileprivate func attach(
+        _ start: Temporal.StartActivityExecutionRequest, _ options: Temporal.OnConflictOptions
+    ) throws(ExecutionRejection) {
+        let known = standaloneActivity.attachedLinks
+        let links = options.attachLinks ? start.links.filter { !known.contains($0) } : []
+        guard known.count + links.count <= Self.attachedLinkCountMax,
+            !options.attachRequestID || state.attachedRequests.count < Self.attachedRequestCountMax
+        else {
+            throw .precondition(
+                "activity '\(start.activityID)' may have \(Self.attachedRequestCountMax) attached request ids and "
+                    + "\(Self.attachedLinkCountMax) attached links: start without on_conflict_options")
+        }
+        if options.attachRequestID { state.attachedRequests.append(AttachedRequest(requestID: start.requestID)) }
+        standaloneActivity.attachedLinks += links
+    }
+}
+
+extension Temporal.StartActivityExecutionRequest {
+    /// The same activity as a workflow asks for it, without the input and the header.
+    fileprivate var command: Temporal.ScheduleActivityTaskCommandAttributes {
+        .init(
+            activityID: activityID, activityType: activityType, taskQueue: .init(name: taskQueue?.name ?? ""),
+            scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout,
+            startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy,
+            priority: priority)
+    }
+
+    /// Whether the id of a run that ended so may be used again.
+    fileprivate func mayReuse(_ status: Temporal.WorkflowExecutionStatus) -> Bool {
+        switch idReusePolicy {
+        case .rejectDuplicate: false
+        case .allowDuplicateFailedOnly: status != .completed
+        default: true
+        }
+    }
+}
+
+extension Validation {
+    public static func start(_ start: Temporal.StartActivityExecutionRequest) -> String? {
+        if start.activityID.isEmpty { return "activityId is not set" }
+        if start.activityType?.name.isEmpty ?? true { return "activityType is not set" }
+        if start.taskQueue?.name.isEmpty ?? true { return "taskQueue is not set" }
+        if let reason = activity(start.command) ?? duration(start.startDelay, "StartDelay") { return reason }
+        if start.scheduleToCloseTimeout.milliseconds == 0, start.startToCloseTimeout.milliseconds == 0 {
+            return "a valid StartToCloseTimeout or ScheduleToCloseTimeout must be set on the activity"
+        }
+        if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
+        if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
+        return priority(start.priority) ?? payload(start.input.count)
+            ?? event(start.input.count + start.header.count + start.userMetadata.count)
+    }
+}

@@ -1,0 +1,117 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// What workers and operators do to an activity without a workflow. They use the calls for activities of workflows, with an empty
+// workflow id.
+extension ExecutionMachine {
+    /// The running workflow, which a run id alone may name, too; or else the activity without a workflow.
+    func run(ofActivity id: String, in execution: Temporal.WorkflowExecution) throws(ExecutionRejection) -> Execution {
+        guard rules.readsStore, execution.workflowID.isEmpty,
+            execution.runID.isEmpty || lookUp(workflowID: "", runID: execution.runID) == nil
+        else { return try running(execution) }
+        return try find(.activity, id: id, runID: execution.runID)
+    }
+}
+
+extension Execution {
+    /// Empty for a run of another kind.
+    package internal(set) var standaloneActivity: StandaloneActivity {
+        get { if case .activity(let activity) = state.standalone { activity } else { StandaloneActivity() } }
+        set { state.standalone = .activity(newValue) }
+    }
+
+    /// Of the one activity of such a run.
+    func placeOfStandalone() throws(ExecutionRejection) -> Int {
+        guard let place = activities.place(ofEvent: 1) else {
+            throw .precondition("activity '\(request.workflowID)' is in terminal state \(state.status)")
+        }
+        return place
+    }
+
+    /// Unlike within a workflow, a command that does not fit the state of the activity is refused.
+    func controlStandalone(
+        _ control: ActivityControl, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let requestID = control.names.requestID
+        if standaloneActivity.isLastControl(requestID) { return .done }
+        let place = try placeOfStandalone()
+        let (activity, name) = (activities[place], "activity '\(request.workflowID)'")
+        switch control {
+        case .options(let request): return try changeStandaloneOptions(request, place, &change)
+        case _ where activity.cancelRequestedEventID > 0: throw .precondition("\(name) has a pending cancellation")
+        case .pause where activity.pause != nil: throw .precondition("\(name) is paused already")
+        case .unpause where activity.pause == nil: throw .precondition("\(name) is not paused")
+        case .reset(let request) where request.restoreOriginalOptions:
+            delay(place, by: standaloneActivity.firstDelayMilliseconds, change)
+        default: break
+        }
+        let result = try apply(control, &change)
+        standaloneActivity.controlRequestID = requestID
+        followQueue()
+        return result
+    }
+
+    private func changeStandaloneOptions(
+        _ asked: Temporal.UpdateActivityExecutionOptionsRequest, _ place: Int, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        var others = asked
+        others.updateMask?.paths.removeAll { $0 == "start_delay" || $0 == "startDelay" }
+        var milliseconds = asked.restoreOriginal ? standaloneActivity.firstDelayMilliseconds : nil
+        if others.updateMask?.paths.count != asked.updateMask?.paths.count {
+            let span = asked.activityOptions?.startDelay
+            if let reason = Validation.duration(span, "StartDelay") { throw .invalid(reason) }
+            guard activities[place].startedMilliseconds == 0 else {
+                throw .precondition("cannot update start_delay: the first activity attempt has already been dispatched")
+            }
+            milliseconds = span.milliseconds
+        }
+        defer { followQueue() }
+        guard case .options(var options) = try changeOptions(others, &change) else { return .done }
+        if let milliseconds { delay(place, by: milliseconds, change) }
+        options.startDelay = .init(limit: state.executionMilliseconds - state.startedMilliseconds)
+        return .options(options)
+    }
+
+    /// Sets the start delay, which counts from the start. It has no effect once an attempt has begun.
+    private func delay(_ place: Int, by milliseconds: Int64, _ change: borrowing Change) {
+        let (due, now) = (state.startedMilliseconds + milliseconds, change.now)
+        guard activities[place].startedMilliseconds == 0, due != state.executionMilliseconds else { return }
+        // A time in the past would use up the timeouts at once.
+        let isWaiting = state.executionMilliseconds > now
+        state.executionMilliseconds = due
+        guard isWaiting || due > now else { return }
+        withdraw(activities[place])
+        activities.modify(place) {
+            ($0.scheduledMilliseconds, $0.attemptMilliseconds, $0.isQueued) = (max(due, now), max(due, now), false)
+        }
+    }
+
+    /// - Parameter wait: as a workflow would wait for this activity.
+    func standaloneWait(_ wait: Wait) -> Wait {
+        var wait = wait
+        // Lists show a run with this wait as paused, which it is only once its attempt has ended.
+        if wait.kind == .paused, activities.contains(where: { $0.startedIndex > 0 }) { wait.kind = .activity }
+        if wait.kind == .activity, wait.untilMilliseconds == state.executionMilliseconds { wait.kind = .delayedStart }
+        return wait
+    }
+
+    /// Lists have the queue of the run.
+    private func followQueue() {
+        guard let activity = activities.element(ofEvent: 1) else { return }
+        state.request.taskQueue = .init(name: activity.attributes.taskQueue?.name ?? "")
+    }
+}
+
+extension StandaloneActivity {
+    var byteCount: Int {
+        attachedLinks.reduce(200 + controlRequestID.utf8.count + (cancellation?.reason.utf8.count ?? 0)) {
+            $0 + $1.count
+        }
+    }
+
+    func isLastControl(_ requestID: String) -> Bool { !requestID.isEmpty && controlRequestID.isExactly(requestID) }
+
+    mutating func countHeartbeat(at milliseconds: Int64) {
+        (heartbeatCount, heartbeatMilliseconds) = (heartbeatCount + 1, milliseconds)
+    }
+}

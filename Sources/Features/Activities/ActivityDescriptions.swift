@@ -1,0 +1,90 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+// What descriptions and lists say of an activity without a workflow.
+extension Execution {
+    /// It has only its last attempt once it has ended.
+    private var activity: PendingActivity? { activities.element(ofEvent: 1) ?? state.abandonedActivities.first }
+
+    private var activityStatus: Temporal.ActivityExecutionStatus {
+        switch state.status {
+        case .completed: .completed
+        case .failed: .failed
+        case .canceled: .canceled
+        case .terminated: .terminated
+        case .timedOut: .timedOut
+        default: activity?.runState == .paused ? .paused : .running
+        }
+    }
+
+    /// Needs no event.
+    var activityListInfo: Temporal.ActivityExecutionListInfo {
+        .init(
+            activityID: request.workflowID, runID: state.runID,
+            activityType: .init(name: request.workflowType?.name ?? ""),
+            scheduleTime: time(state.startedMilliseconds), closeTime: time(state.closedMilliseconds),
+            status: activityStatus, searchAttributes: request.searchAttributes ?? .init(),
+            taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: isRunning ? 0 : state.transitionCount,
+            executionDuration: isRunning
+                ? nil : .init(milliseconds: max(0, state.closedMilliseconds - state.executionMilliseconds)),
+            executionTime: time(state.executionMilliseconds))
+    }
+
+    func activityDescription(_ asked: Temporal.DescribeActivityExecutionRequest)
+        -> Temporal.DescribeActivityExecutionResponse
+    {
+        var response = Temporal.DescribeActivityExecutionResponse(runID: state.runID)
+        guard let activity, let first = history.event(1),
+            case .activityTaskScheduledEventAttributes(let scheduled) = first.attributes
+        else { return response }
+        var info = activityInfo(activity)
+        (info.header, info.userMetadata) = (scheduled.header, first.userMetadata)
+        info.links = first.links + standaloneActivity.attachedLinks.filter { !first.links.contains($0) }
+        let outcome = asked.includeOutcome || asked.includeLastFailure ? activityOutcome : nil
+        if asked.includeHeartbeatDetails { info.heartbeatDetails = activity.heartbeatDetails }
+        if asked.includeLastFailure {
+            info.lastFailure = activity.lastFailure
+            let hasAttemptFailed = state.status == .failed || state.status == .timedOut && activity.startedIndex > 0
+            if hasAttemptFailed, case .failure(let failure) = outcome?.value { info.lastFailure = failure }
+        }
+        response.info = info
+        if asked.includeInput { response.input = scheduled.input }
+        if asked.includeOutcome { response.outcome = outcome }
+        return response
+    }
+
+    /// Without payloads.
+    private func activityInfo(_ activity: PendingActivity) -> Temporal.ActivityExecutionInfo {
+        let (listed, options, own) = (activityListInfo, activity.attributes, standaloneActivity)
+        let isBetweenAttempts = isRunning && activity.runState == .scheduled
+        let closeTimeout = options.scheduleToCloseTimeout.milliseconds
+        return .init(
+            activityID: listed.activityID, runID: listed.runID, activityType: listed.activityType,
+            status: listed.status,
+            runState: isRunning ? activity.runState : .unspecified, taskQueue: listed.taskQueue,
+            scheduleToCloseTimeout: options.scheduleToCloseTimeout,
+            scheduleToStartTimeout: options.scheduleToStartTimeout,
+            startToCloseTimeout: options.startToCloseTimeout, heartbeatTimeout: options.heartbeatTimeout,
+            retryPolicy: options.retryPolicy, lastHeartbeatTime: time(own.heartbeatMilliseconds),
+            lastStartedTime: time(activity.startedMilliseconds), attempt: activity.attempt,
+            executionDuration: listed.executionDuration, scheduleTime: listed.scheduleTime,
+            expirationTime: closeTimeout == 0 ? nil : time(activity.scheduledMilliseconds + closeTimeout),
+            closeTime: listed.closeTime, lastWorkerIdentity: activity.identity,
+            currentRetryInterval: isBetweenAttempts && activity.attempt > 1
+                ? .init(milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds)) : nil,
+            lastAttemptCompleteTime: time(activity.endedMilliseconds),
+            nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? time(activity.attemptMilliseconds) : nil,
+            priority: options.priority, stateTransitionCount: state.transitionCount,
+            searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
+            totalHeartbeatCount: own.heartbeatCount,
+            startDelay: .init(limit: state.executionMilliseconds - state.startedMilliseconds),
+            executionTime: listed.executionTime)
+    }
+
+    /// Nil for 0, which stands for never.
+    private func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
+        milliseconds == 0 ? nil : .init(milliseconds: milliseconds)
+    }
+}

@@ -38,8 +38,12 @@ package struct BatchCommand: ParsableCommand {
         @Option(help: "An id for the job. A repetition with the same one has no effect.") var job: String?
         @Flag(name: .shortAndLong, help: "Confirm the job. Without it, the runs are only counted.") var yes = false
         @Flag(help: "Show the progress until the job has ended.") var wait = false
+        @Flag(help: "Terminate, cancel or delete activities without a workflow instead.") var activities = false
 
         func validate() throws {
+            guard !activities || [.terminate, .cancel, .delete].contains(action) else {
+                throw ValidationError("--activities is for the actions terminate, cancel and delete.")
+            }
             guard query.isEmpty != id.isEmpty else { throw ValidationError("Give either --query or --id.") }
             guard (action == .signal) != signal.isEmpty, action == .signal || value == nil else {
                 throw ValidationError("The action 'signal' needs --signal, and only it takes --signal and --value.")
@@ -50,6 +54,9 @@ package struct BatchCommand: ParsableCommand {
         private func operation() throws(ClientFailure) -> Temporal.StartBatchOperationRequest.Operation {
             let identity = "raftoral"
             switch action {
+            case .terminate where activities: return .terminateActivitiesOperation(.init(identity: identity))
+            case .cancel where activities: return .cancelActivitiesOperation(.init(identity: identity))
+            case .delete where activities: return .deleteActivitiesOperation(.init())
             case .terminate: return .terminationOperation(.init(identity: identity))
             case .cancel: return .cancellationOperation(.init(identity: identity))
             case .delete: return .deletionOperation(.init(identity: identity))
@@ -68,10 +75,19 @@ package struct BatchCommand: ParsableCommand {
             }
         }
 
+        private func matchCount(_ client: ClusterClient) async throws(ClientFailure) -> Int64 {
+            if activities {
+                return try await client.call(
+                    Temporal.CountActivityExecutionsRequest(namespace: scope.name, query: query)
+                ).count
+            }
+            return try await client.call(Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
+                .count
+        }
+
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             guard yes else {
-                let request = Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query)
-                let count = id.isEmpty ? try await client.call(request).count : Int64(id.count)
+                let count = id.isEmpty ? try await matchCount(client) : Int64(id.count)
                 throw ClientFailure("\(count) runs match, and nothing was done. Confirm the job with --yes.")
             }
             let request = Temporal.StartBatchOperationRequest(

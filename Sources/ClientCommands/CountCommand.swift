@@ -16,26 +16,32 @@ extension WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
                 Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
-            let groups = answer.groups.map { CountView.Group(values: $0.groupValues.map(Self.text), count: $0.count) }
-            guard options.output == .table else { return Console.json(CountView(count: answer.count, groups: groups)) }
-            guard !groups.isEmpty else { return Console.out("\(answer.count)") }
-            Console.table(["GROUP", "COUNT"], groups.map { [$0.values.joined(separator: ", "), "\($0.count)"] })
-            Console.out("total: \(answer.count)")
-        }
-
-        private static func text(of value: Temporal.Payload) -> String {
-            (try? JSONDecoder().decode(String.self, from: Data(value.data)))
-                ?? String(decoding: value.data, as: UTF8.self)
+            CountView(answer.count, groups: answer.groups.map { ($0.groupValues, $0.count) }).show(options.output)
         }
     }
 }
 
-private struct CountView: Encodable {
-    struct Group: Encodable {
+struct CountView: Encodable {
+    private struct Group: Encodable {
         var values: [String]
         var count: Int64
     }
 
-    var count: Int64
-    var groups: [Group]
+    private var count: Int64
+    private var groups: [Group]
+
+    init(_ count: Int64, groups: [(values: [Temporal.Payload], count: Int64)]) {
+        (self.count, self.groups) = (count, groups.map { Group(values: $0.values.map(Self.text), count: $0.count) })
+    }
+
+    func show(_ format: OutputFormat) {
+        guard format == .table else { return Console.json(self) }
+        guard !groups.isEmpty else { return Console.out("\(count)") }
+        Console.table(["GROUP", "COUNT"], groups.map { [$0.values.joined(separator: ", "), "\($0.count)"] })
+        Console.out("total: \(count)")
+    }
+
+    private static func text(of value: Temporal.Payload) -> String {
+        (try? JSONDecoder().decode(String.self, from: Data(value.data))) ?? String(decoding: value.data, as: UTF8.self)
+    }
 }

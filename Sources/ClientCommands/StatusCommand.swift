@@ -61,7 +61,8 @@ package struct StatusCommand: ClientCommand {
                 + facts.filter { !$0.isEmpty }.joined(separator: " · "))
         Console.show("\(indent)→ \(problem.remedy)")
         if problem.count > 1 {
-            Console.show("\(indent)raftoral workflow list\(option) --query \(problem.query.shellQuoted)")
+            let noun = problem.isOfActivities ? "activity" : "workflow"
+            Console.show("\(indent)raftoral \(noun) list\(option) --query \(problem.query.shellQuoted)")
         }
     }
 }
@@ -111,6 +112,7 @@ private struct StatusView: Encodable {
         var workflowTypes: [String]
         var count: UInt64
         var sinceMilliseconds: Int64
+        var isOfActivities: Bool
     }
 
     struct Node: Encodable {
@@ -122,7 +124,7 @@ private struct StatusView: Encodable {
     var health, verdict, clusterHealth, clusterVerdict: String
     var notes: [String]
     var nodes: [Node]
-    var runningCount, stuckCount: UInt64
+    var runningCount, stuckCount, runningActivityCount, stuckActivityCount: UInt64
     var problems: [Problem]
     var waiting: [String: UInt64]
     var learnsAboutWorkers: Bool
@@ -140,13 +142,14 @@ private struct StatusView: Encodable {
         (runningCount, stuckCount, learnsAboutWorkers) = (
             overview.runningCount, overview.stuckCount, overview.learnsAboutWorkers
         )
+        (runningActivityCount, stuckActivityCount) = (overview.runningActivityCount, overview.stuckActivityCount)
         problems = overview.problems.map {
             Problem(
                 reason: $0.reason.name, namespace: $0.namespace, summary: $0.summary, remedy: $0.remedy,
                 query: $0.query,
                 taskQueue: $0.taskQueue, similarTaskQueue: $0.similarTaskQueue, activityType: $0.activityType,
                 cause: $0.cause, workflowID: $0.workflowID, workflowTypes: $0.workflowTypes, count: $0.count,
-                sinceMilliseconds: $0.sinceMilliseconds)
+                sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities)
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

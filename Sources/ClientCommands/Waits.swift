@@ -10,6 +10,8 @@ struct Waits {
 
     subscript(run: WorkflowSummary) -> RunWait? { byRun[run.runID.description] }
 
+    subscript(runID: String) -> RunWait? { byRun[runID] }
+
     /// Raftoral's own API has a paused run as a running one.
     func status(of run: WorkflowSummary) -> String { self[run]?.reason == .workflowPaused ? "paused" : "\(run.status)" }
 
@@ -37,7 +39,10 @@ struct WaitView: Encodable {
 extension ClusterClient {
     /// None if the node runs an earlier release, or the caller's role is for another service.
     func waits(of runs: [WorkflowSummary], in namespace: String) async -> Waits {
-        let ids = runs.filter { !$0.status.isEnded }.map(\.runID.description)
+        await waits(ofRuns: runs.filter { !$0.status.isEnded }.map(\.runID.description), in: namespace)
+    }
+
+    func waits(ofRuns ids: [String], in namespace: String) async -> Waits {
         let answer = ids.isEmpty ? nil : try? await call(GetWaitsRequest(namespace: namespace, runIDs: ids))
         return Waits(
             nowMilliseconds: answer?.nowMilliseconds ?? environment.clock.wallMilliseconds,

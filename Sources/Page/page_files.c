@@ -15,6 +15,10 @@ static const uint8_t file_actions_js[] = {
 #embed "files/actions.js"
 };
 
+static const uint8_t file_activities_js[] = {
+#embed "files/activities.js"
+};
+
 static const uint8_t file_api_js[] = {
 #embed "files/api.js"
 };
@@ -107,6 +111,7 @@ static const raftoral_page_file files[] = {
     {"style.css", file_style_css, sizeof file_style_css},
     {"index.html", file_index_html, sizeof file_index_html},
     {"actions.js", file_actions_js, sizeof file_actions_js},
+    {"activities.js", file_activities_js, sizeof file_activities_js},
     {"api.js", file_api_js, sizeof file_api_js},
     {"batches.js", file_batches_js, sizeof file_batches_js},
     {"bulk.js", file_bulk_js, sizeof file_bulk_js},

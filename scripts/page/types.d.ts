@@ -211,6 +211,7 @@ interface Problem
     Strings<"reason" | "count" | "summary" | "remedy" | "sinceMilliseconds" | "query" | "taskQueue" | "activityType">,
     Strings<"cause" | "buildId"> {
   workflowTypes?: string[];
+  isOfActivities?: boolean;
   attempt?: number;
 }
 
@@ -238,6 +239,8 @@ interface Overview
   cluster?: ClusterReport;
   problems?: Problem[];
   omittedProblemCount?: number;
+  runningActivityCount?: string;
+  stuckActivityCount?: string;
   waiting?: Strings<"reason" | "count" | "query">[];
   types?: TypeReport[];
   omittedTypeCount?: number;
@@ -260,6 +263,13 @@ interface Queue extends Strings<"name" | "backlogCount" | "oldestMilliseconds" |
 }
 
 /** The response of each method that the page calls. */
+interface ActivityInfo
+  extends Strings<"activityId" | "runId" | "status" | "runState" | "taskQueue" | "scheduleTime" | "closeTime" | "lastWorkerIdentity"> {
+  activityType?: Strings<"name">;
+  attempt?: number;
+  lastFailure?: Failure;
+}
+
 interface Calls {
   GetOverview: Overview;
   GetWaits: { waits?: Wait[] };
@@ -278,6 +288,10 @@ interface Calls {
   TerminateWorkflowExecution: object;
   PauseWorkflowExecution: object;
   UnpauseWorkflowExecution: object;
+  ListActivityExecutions: Paged & { executions?: ActivityInfo[] };
+  DescribeActivityExecution: { info?: ActivityInfo; input?: Payloads; outcome?: { result?: Payloads; failure?: Failure } };
+  RequestCancelActivityExecution: object;
+  TerminateActivityExecution: object;
   ResetActivityExecution: object;
   PauseActivityExecution: object;
   UnpauseActivityExecution: object;

@@ -1,4 +1,5 @@
 // The frame around the views: navigation, the verdict in the tab, and keys.
+import { activities } from "./activities.js";
 import { Code, setToken, token } from "./api.js";
 import { batches } from "./batches.js";
 import { cluster } from "./cluster.js";
@@ -15,9 +16,10 @@ import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
 import { workflows } from "./workflows.js";
 
 /** @type {Map<string, View>} */
-const VIEWS = new Map(Object.entries({ overview, workflows, run, queues, schedules, batches, cluster }));
+const VIEWS = new Map(Object.entries({ overview, workflows, run, activities, queues, schedules, batches, cluster }));
 const TABS = {
-  overview: "Overview", workflows: "Workflows", queues: "Queues", schedules: "Schedules", batches: "Batch jobs", cluster: "Cluster",
+  overview: "Overview", workflows: "Workflows", activities: "Activities", queues: "Queues",
+  schedules: "Schedules", batches: "Batch jobs", cluster: "Cluster",
 };
 
 /** @type {Visit | undefined} */
@@ -106,9 +108,10 @@ function body() {
 }
 
 function drawTab() {
-  const { health, stuckCount } = shared.overview ?? {};
+  const { health } = shared.overview ?? {};
+  const stuckCount = int(shared.overview?.stuckCount) + int(shared.overview?.stuckActivityCount);
   const alarm = watch?.error ? (shared.overview ? "No answer" : "") : isDown() ? "No majority"
-    : int(stuckCount) ? `${count(stuckCount)} stuck` : health === "HEALTH_WARNING" ? "Needs care" : "";
+    : stuckCount ? `${count(stuckCount)} stuck` : health === "HEALTH_WARNING" ? "Needs care" : "";
   const title = [alarm, visit.title, "Raftoral"].filter(Boolean).join(" · ");
   if (document.title !== title) document.title = title;
   const icon = `page/icon-${alarm === "No answer" ? "down" : words(health, "HEALTH") || "well"}.svg`;
@@ -127,7 +130,7 @@ const showKeys = () => showDialog(() => h("div", h("h2", { id: "dialog-title" },
   facts({
     "/": "Find a workflow",
     "j, k": "Next and previous row; Enter opens it",
-    "g, then o w q s b c": "Go to the overview, workflows, queues, schedules, batch jobs, cluster",
+    "g, then o w a q s b c": "Go to the overview, workflows, activities, queues, schedules, batch jobs, cluster",
     Escape: "Close a dialog",
   }), h("div.buttons", button("Close", closeDialog))));
 

@@ -18,9 +18,9 @@ const WAITS = {
  * The buttons that help with a problem.
  * @param {Problem} problem
  */
-export function remedies({ reason, query = "", activityType, taskQueue, cause }) {
+export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities }) {
   if (taskQueue === FUNCTION_QUEUE || isDown()) return null;
-  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return actionButton("Retry now", () => bulk("Retry now", query, activityType));
+  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
   if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue &&
     h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");
@@ -29,15 +29,16 @@ export function remedies({ reason, query = "", activityType, taskQueue, cause })
 /** @param {Problem} problem */
 function problemRow(problem) {
   const { count: total, query, summary, attempt = 0 } = problem;
-  const runs = href("workflows", { q: query });
+  const runs = href(problem.isOfActivities ? "activities" : "workflows", { q: query });
+  const oldest = problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId }) : runHref(problem);
   const isSingle = int(total) === 1;
-  return h("li.problem", { key: query },
+  return h("li.problem", { key: runs },
     h("a.count", { href: runs, class: int(total) > 9999 && "large", "aria-label": plural(total, "stuck workflow") }, count(total)),
     h("div",
-      explanation(summary, isSingle ? runHref(problem) : runs),
+      explanation(summary, isSingle ? oldest : runs),
       h("p", problem.remedy),
       h("p.meta", dotted(
-        [!isSingle && "oldest: ", id(problem.workflowId, runHref(problem))],
+        [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
         problem.workflowTypes && name(problem.workflowTypes.join(", ")),
         attempt > 1 && `attempt ${count(attempt)}`,
         problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],
@@ -79,8 +80,8 @@ const firstSteps = () => empty("No workflows yet",
 /** @type {View} */
 export const overview = () => () => {
   if (!shared.overview) return null;
-  const { cluster, problems, waiting, types, stuckCount, stateMilliseconds, ...rest } = shared.overview;
-  const isAboutCluster = isDown() || (!int(stuckCount) && cluster?.health !== "HEALTH_WELL");
+  const { cluster, problems, waiting, types, stateMilliseconds, ...rest } = shared.overview;
+  const isAboutCluster = isDown() || (!problems && cluster?.health !== "HEALTH_WELL");
   const [first, second] = isAboutCluster ? [cluster?.verdict, rest.verdict] : [rest.verdict, cluster?.verdict];
   return [
     verdict(rest.health, "h1", first),
@@ -95,7 +96,7 @@ export const overview = () => () => {
     waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
       link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
     types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
-      types.map(typeRow)) : !isDown() && firstSteps(),
+      types.map(typeRow)) : !isDown() && !rest.runningActivityCount && firstSteps(),
     Boolean(rest.omittedTypeCount) && h("p.muted", `and ${plural(rest.omittedTypeCount, "further type")}`),
   ];
 };

@@ -120,6 +120,7 @@ public struct InjectedBug: Sendable {
         scenarioBug("a run forgets the signals of the run before it", .forgetsSignalsOfEarlierRuns, .signals),
         scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
         scenarioBug("workers get the activities of a paused run", .ignoresPauses, .pause),
+        scenarioBug("a repeated start begins another activity", .forgetsActivityStarts, .activities),
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),

@@ -29,6 +29,18 @@ final class ScenarioTests: XCTestCase {
         }
     }
 
+    func testEachActivityWithoutAWorkflowEndsOnceThroughCrashes() {
+        for seed: UInt64 in 1...3 {
+            var options = SimulationOptions(seed: seed)
+            options.faultSeconds = 15
+            options.weights = [.kill: 2, .powerLoss: 1, .transferLeader: 2]
+            options.playOnly([.activities])
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, "seed \(seed)")
+            XCTAssertGreaterThan(outcome.statistics.scenarios, 0, "seed \(seed)")
+        }
+    }
+
     func testRunsExpireThroughCrashes() {
         var options = SimulationOptions(seed: 2)
         options.faultSeconds = 8

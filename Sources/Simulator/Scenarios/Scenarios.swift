@@ -26,6 +26,8 @@ public enum ScenarioKind: Sendable {
     case limits
     /// A batch job signals some runs.
     case batch
+    /// Activities without a workflow fail once, and then complete.
+    case activities
     /// Tasks of two priorities and two fairness keys wait.
     case priorities
     /// A schedule acts each second, and backfills.
@@ -33,6 +35,7 @@ public enum ScenarioKind: Sendable {
 
     public static let ordinary: [ScenarioKind] = [
         .pause,
+        .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities, .schedule,
     ]
 
@@ -48,6 +51,7 @@ public enum ScenarioKind: Sendable {
         case .retention: RetentionScenario(client)
         case .limits: LimitScenario(client)
         case .batch: BatchScenario(client)
+        case .activities: ActivityScenario(client)
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
         }

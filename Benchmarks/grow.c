@@ -18,6 +18,7 @@
 //   timers N     N runs whose timers are due in the same second, -w seconds from now
 //   backlog N    starts N runs without a worker; `drain N` ends them
 //   fanout N     N runs, each with -W activities at once; `alarms N`: with -W timers, due in -w seconds
+//   jobs N       runs N activities without a workflow to their ends; `queue N` only starts them, and `work N` ends them
 //   idle N       only measures, for N seconds
 //
 //   -p PID, -D DIRECTORY  of the server, for its figures     -x PREFIX, -o NUMBER  of the ids, and of the first run
@@ -442,10 +443,11 @@ static void report(Usage before, long count) {
 
 // ---- Progress of the runs
 
-static enum { WAITING, WAKE, TERMINATE, ENTITIES, ENDED, TIMERS, BACKLOG, DRAIN, FANOUT, ALARMS, LISTS, COUNT, READ, IDLE, PAGES, MODE_COUNT } mode;
+static enum { WAITING, WAKE, TERMINATE, ENTITIES, ENDED, TIMERS, BACKLOG, DRAIN, FANOUT, ALARMS, LISTS, COUNT, READ, IDLE, PAGES,
+              JOBS, QUEUE_JOBS, WORK, MODE_COUNT } mode;
 static const char *modeNames[] = {
   "waiting", "wake", "terminate", "entities", "ended", "timers", "backlog", "drain", "fanout", "alarms", "lists", "count", "read", "idle",
-  "pages"};
+  "pages", "jobs", "queue", "work"};
 
 typedef struct { int stepCount; bool isSettled; } Run;
 static Run *runs;
@@ -457,8 +459,10 @@ static Run *runAt(long run) { return run >= first && run < first + total ? &runs
 #define ID "%s-%08ld"
 #define QUEUE "%s-queue-%ld"
 
-static long runNumber(Field execution) {
-  const char *id = text(get(execution, 1));
+#define runNumber(execution) idNumber(get(execution, 1))
+
+static long idNumber(Field field) {
+  const char *id = text(field);
   size_t count = strlen(prefix);
   return !strncmp(id, prefix, count) && strlen(id) == count + 9 ? atol(id + count + 1) : -1;
 }
@@ -493,12 +497,36 @@ static void countStep(long all) {
 // ---- The client
 
 static void didSend(Call *call, Field answer) {
-  if (!isRefused(call) && (mode == BACKLOG || mode == TERMINATE)) { settle(call->run, &doneCount); countStep(total); }
+  if (!isRefused(call) && (mode == BACKLOG || mode == TERMINATE || mode == QUEUE_JOBS)) { settle(call->run, &doneCount); countStep(total); }
+}
+
+static void putAttributes(Buffer *request, int field, long run) {
+  Buffer attributes = {0}, entry = {0};
+  char customer[96];
+  snprintf(customer, sizeof customer, "%s-customer-%ld", prefix, run % 1000);
+  putText(&entry, 1, "GrowCustomer");
+  putPayload(&entry, 2, customer, 0);
+  putMessage(&attributes, 1, &entry);
+  putMessage(request, field, &attributes);
+}
+
+/// With the same id, type, queue, input and search attribute as a workflow.
+static void startJob(long run) {
+  Buffer request = {0};
+  putText(&request, 1, "%s", namespace);
+  putText(&request, 2, "%s", identity);
+  putText(&request, 3, "%08x-0000-4000-8000-%012lx", getpid(), run);
+  putText(&request, 4, ID, prefix, run);
+  putNamed(&request, 5, "%s-type-%ld", prefix, run % 10);
+  putNamed(&request, 6, QUEUE, prefix, run % queueCount);
+  putDuration(&request, 9, 600000);
+  putPayloads(&request, 12, run, 0);
+  putAttributes(&request, 15, run);
+  begin("StartActivityExecution", &request, didSend, run, NULL);
 }
 
 static void start(long run) {
-  Buffer request = {0}, attributes = {0}, entry = {0};
-  char customer[96];
+  Buffer request = {0};
   putText(&request, 1, "%s", namespace);
   putText(&request, 2, ID, prefix, run);
   putNamed(&request, 3, "%s-type-%ld", prefix, run % 10);
@@ -508,11 +536,7 @@ static void start(long run) {
   putText(&request, 9, "%s", identity);
   putText(&request, 10, "%08x-0000-4000-8000-%012lx", getpid(), run);
   if (rejectsDuplicates) putNumber(&request, 11, 3);
-  snprintf(customer, sizeof customer, "%s-customer-%ld", prefix, run % 1000);
-  putText(&entry, 1, "GrowCustomer");
-  putPayload(&entry, 2, customer, 0);
-  putMessage(&attributes, 1, &entry);
-  putMessage(&request, 15, &attributes);
+  putAttributes(&request, 15, run);
   begin("StartWorkflowExecution", &request, didSend, run, NULL);
 }
 
@@ -536,7 +560,8 @@ static void sendSignal(long run, const char *name) {
 static void beginRun(long run) {
   if (mode == WAKE) sendSignal(run, signalName);
   else if (mode == TERMINATE) { Buffer request = requestAbout(run); begin("TerminateWorkflowExecution", &request, didSend, run, NULL); }
-  else if (mode != DRAIN) start(run);
+  else if (mode == JOBS || mode == QUEUE_JOBS) startJob(run);
+  else if (mode != DRAIN && mode != WORK) start(run);
 }
 
 // ---- The worker
@@ -701,7 +726,11 @@ static void didPollWorkflowTask(Call *call, Field answer) {
   continueTask(task, get(answer, 8), get(answer, 9));
 }
 
-static void didAnswerActivity(Call *call, Field answer) { if (!isRefused(call)) lastProgress = now(); }
+static void didAnswerActivity(Call *call, Field answer) {
+  if (isRefused(call)) return;
+  lastProgress = now();
+  if (mode == JOBS || mode == WORK) { settle(call->run, &doneCount); countStep(total); }
+}
 
 static void didPollActivity(Call *call, Field answer) {
   Field token = get(answer, 1), input = get(answer, 8);
@@ -712,7 +741,11 @@ static void didPollActivity(Call *call, Field answer) {
   putBytes(&request, 2, input.bytes, input.count);
   putText(&request, 3, "%s", identity);
   putText(&request, 4, "%s", namespace);
-  begin("RespondActivityTaskCompleted", &request, didAnswerActivity, runNumber(get(answer, 4)), NULL);
+  // Only an activity without a workflow has a run id of its own.
+  bool isJob = get(answer, 20).count;
+  long run = isJob ? idNumber(get(answer, 6)) : runNumber(get(answer, 4));
+  if (isJob && (!runAt(run) || runAt(run)->stepCount++ || atol(text(get(get(input, 1), 2)) + 1) != run)) wrongCount++;
+  begin("RespondActivityTaskCompleted", &request, didAnswerActivity, run, NULL);
 }
 
 static void pollTasks(long queue, bool isForActivities) {
@@ -741,7 +774,10 @@ static bool drive(void) {
   runs = calloc(total, sizeof *runs);
   registerAttribute();
   Usage before = usage();
-  if (mode != BACKLOG && mode != TERMINATE) {
+  if (mode == JOBS || mode == WORK) {
+    // As many polls as the worker of workflows has of its three kinds together.
+    for (long i = 0; i < 3 * pollerCount || i < queueCount; i++) pollTasks(i % queueCount, true);
+  } else if (mode != BACKLOG && mode != TERMINATE && mode != QUEUE_JOBS) {
     for (long i = 0; i < pollerCount; i++) pollTasks(STICKY_QUEUE, false);
     for (long i = 0; i < pollerCount || i < queueCount; i++) {
       pollTasks(i % queueCount, false);
@@ -753,7 +789,7 @@ static bool drive(void) {
   for (lastProgress = now(); now() < (lastProgress > dueTime ? lastProgress : dueTime) + patience; turn()) {
     long passed = (mode == TIMERS ? armedCount : doneCount) + refusedCount;
     long allowed = runsPerSecond ? (now() - before.time) * runsPerSecond + 1 : total;
-    while (begunCount < total && begunCount < allowed && !refusedCount && (mode == DRAIN || begunCount - passed < concurrency)) beginRun(first + begunCount++);
+    while (begunCount < total && begunCount < allowed && !refusedCount && (mode == DRAIN || mode == WORK || begunCount - passed < concurrency)) beginRun(first + begunCount++);
     if (doneCount + refusedCount == begunCount && (refusedCount || begunCount == total)) break;
     if (mode != TIMERS || isArmed || armedCount < total) continue;
     // The figures are those of firing the timers and ending the runs.

@@ -235,6 +235,25 @@ class Growth:
         count = self.scaled(60_000)
         return count / Grown(self.generator, node, "ended", count, *SMALL).seconds
 
+    def activities(self) -> None:
+        """Activities without a workflow. The two kinds take turns, so that other work on the machine slows both."""
+        count, many = self.scaled(60_000), self.scaled(1_000_000)
+        rates: dict[str, list[float]] = {"ended": [], "jobs": []}
+        for _ in range(3):
+            for mode, found in rates.items():
+                with self.node() as node:
+                    found.append(count / Grown(self.generator, node, mode, count, *SMALL).seconds)
+        workflows, activities = map(statistics.median, rates.values())
+        self.report("workflows with one activity a second, median of 3", workflows)
+        self.report("activities without a workflow a second, median of 3", activities)
+        self.report("… ÷ the workflows", activities / workflows, least=2)
+        with self.node() as node:
+            self.grow(node, "queue", many, *SMALL)
+            self.report(f"{many:,} waiting activities: peak resident MiB", node.peak_mebibytes, MEBIBYTES_MAX)
+            self.report("… bytes of the store for each", node.store_byte_count / many)
+            self.report("… worked off a second", many / self.grow(node, "work", many, *SMALL).seconds)
+            self.report("… peak resident MiB after that", node.peak_mebibytes, MEBIBYTES_MAX)
+
     def step_rate(self, node: Node) -> float:
         payload = field(1, b"json/plain") + field(2, json.dumps({"n": 20}).encode())
         url, began = f"http://{node.address}/raftoral.WorkflowService/StartWorkflow", time.monotonic()
@@ -309,7 +328,7 @@ ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "overview": (Growth.overview, 3), "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
     "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
-    "schedules": (schedules, 1),
+    "schedules": (schedules, 1), "activities": (Growth.activities, 4),
 }  # fmt: skip
 
 

@@ -23,7 +23,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list
@@ -85,6 +85,10 @@ churn: deps ## add, remove, replace, move and kill nodes ROUNDS=50 times under l
 kills-temporal: build ## ORDERS=2000 Temporal workflows while nodes are killed KILLS=20 times
 	@RAFTORAL_TEMPORAL_ORDERS=$(or $(ORDERS),2000) RAFTORAL_TEMPORAL_KILLS=$(or $(KILLS),20) RAFTORAL=$(BUILT)/raftoral \
 		$$(scripts/venv.sh) -m pytest -q Tests/Python/test_temporal_kills.py
+
+kills-deploy: build ## ORDERS=2000 workflows call Nexus while a deployment ramps and nodes are killed KILLS=20 times
+	@RAFTORAL_DEPLOY_CALLERS=$(or $(ORDERS),2000) RAFTORAL_DEPLOY_KILLS=$(or $(KILLS),20) RAFTORAL=$(BUILT)/raftoral \
+		$$(scripts/venv.sh) -m pytest -q Tests/Python/test_deploy_kills.py
 
 kills-orders: deps ## ORDERS=10000 Swift workflows while nodes are killed KILLS=100 times
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product order-service)

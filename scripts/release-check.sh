@@ -26,7 +26,7 @@ examples() { scripts/old-examples.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 kills() { make crash; }
 churn() { make churn; }
-temporal() { make kills-temporal && make polls-temporal && make kills-orders; }
+temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
 # Temporal's Web UI in Chromium. Its page of deployments needs worker versioning.
 ui() {
     local folder python

@@ -157,6 +157,7 @@ public struct FieldWriter {
         let raw = allocate(Value.Raw.self, count: 1)
         Value.initialize(raw)
         value.store(in: raw, self)
+        narrow(raw)
         return raw
     }
 

@@ -1,7 +1,7 @@
 # docker build -t raftoral .
 #
 # Built with the toolchain's image, run on a small one: the program carries the Swift runtime and its C libraries, and
-# needs nothing but the C and C++ runtime libraries of Debian.
+# needs nothing but the C and C++ runtime libraries of Debian. With --allow-url it also loads libcurl.
 FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .
@@ -9,7 +9,7 @@ RUN scripts/deps.sh make && make dist
 
 FROM debian:12-slim
 RUN apt-get update -q \
-    && apt-get install -y -q --no-install-recommends libstdc++6 tzdata \
+    && apt-get install -y -q --no-install-recommends libstdc++6 tzdata libcurl4 ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     && useradd --system --uid 5001 --home-dir /data raftoral \
     && install -d -o raftoral -g raftoral -m 700 /data

@@ -10,7 +10,7 @@ let imports: KeyValuePairs = [
     "Storage": "Raft CSQLite CChecksum DequeModule Glibc",
     "StorageTesting": "Storage",
     "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib DequeModule Glibc",
-    "Reactor": "CUV CUVShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
+    "Reactor": "CUV CUVShims CCurlShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
     "Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
@@ -161,6 +161,7 @@ let package = Package(
         // It has no file for pkg-config.
         .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
         shims("CSystemShims/CUVShims", "CUV"),
+        shims("CSystemShims/CCurlShims"),
         shims("CSystemShims/CRequestCheck"),
         shims("CSystemShims/CChecksum"),
         shims("CSystemShims/COpenSSLShims", "COpenSSL"),

@@ -10,7 +10,7 @@ from pathlib import Path
 
 IMPORT = re.compile(r"^(?:@\w+(?:\(\w+\))? )*(?:\w+ )?import (?:(?:struct|class|enum|func|protocol|var|let|typealias) )?(\w+)")
 # The functions of a C library are called in one module only.
-C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "nghttp2_": "Transport", "http_parser_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage"}
+C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "raftoral_curl_": "Reactor", "nghttp2_": "Transport", "http_parser_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage"}
 FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
 LOGGER_CALL = re.compile(r"logger\.(trace|debug|info|notice|warning|error|critical|log)\(")
 # Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.

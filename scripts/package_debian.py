@@ -105,7 +105,8 @@ def build_debian(program: Program, folder: Path) -> Path:
         "Installed-Size": sum(len(data) // 1024 + 1 for data in installed.values()),
         # The unit reloads by the kill of procps. Schedules read their time zones from tzdata.
         "Depends": f"{shared_libraries(program)}, adduser, procps, tzdata",
-        "Recommends": "ca-certificates",
+        # A node with --allow-url loads libcurl.
+        "Recommends": "ca-certificates, libcurl4",
         "Built-Using": ", ".join(sources(program)),
         "Section": "net",
         "Priority": "optional",

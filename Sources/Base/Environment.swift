@@ -288,6 +288,8 @@ public struct Environment {
     package var secretWord: (() -> UInt64)?
     /// What this process says of itself with every call that it makes: names and values of metadata. Never logged.
     public var credentials: [(name: String, value: String)] = []
+    /// Nil: the node calls no URL.
+    package var httpClient: (any HTTPClient)?
 
     public init(
         clock: any Clock, turns: any Turns, work: any Work, network: any Network, disk: any Disk,

@@ -34,6 +34,13 @@ public struct NodeConfiguration: Sendable {
     /// Further names under which browsers and HTTP clients reach the node, such as that of a proxy: `HOST` or `HOST:PORT`.
     /// IP addresses, `localhost`, `hostName` and the hosts of the node's addresses need no entry.
     public var httpHosts: [String] = []
+    /// Patterns of the URLs that Nexus endpoints and callbacks may make the node call, such as `https://*.example.com/hooks`.
+    /// With any, the node loads libcurl when it starts.
+    public var allowedURLs: [String] = []
+    /// A file with the authorities (PEM) for the certificates of these URLs. Nil: those of the system.
+    public var urlCAFile: String?
+    /// The URL at which external Nexus handlers reach the cluster with their results. Nil: that of this node.
+    public var advertisedURL: String?
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.
@@ -58,6 +65,14 @@ public struct NodeConfiguration: Sendable {
         self.discoveryTimeoutSeconds = discoveryTimeoutSeconds
         self.hostName = hostName
         self.limits = limits
+    }
+
+    package func checkURLs() throws(OutsideFailure) {
+        _ = try AllowedURLs(allowedURLs)
+        guard let advertisedURL else { return }
+        do throws(OutsideFailure) { _ = try OutsideURL(advertisedURL) } catch {
+            throw OutsideFailure("'\(advertisedURL)' is no URL for --advertise-url: \(error).")
+        }
     }
 
     /// Where the other nodes reach this one, once it listens on `bound`.

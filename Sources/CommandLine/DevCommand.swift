@@ -68,6 +68,8 @@ struct DevOptions: ParsableArguments {
 
     @OptionGroup var http: HTTPOptions
 
+    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+
     @Flag(help: "Serve no page. The HTTP API stays.")
     var headless = false
 
@@ -85,7 +87,8 @@ struct DevOptions: ParsableArguments {
     func run() throws {
         guard nodes > 1 else { return try ServerProcess.run(try settings()) }
         let logging = ["--log-level=\(try level().rawValue)", "--log-format=\(try settings().logFormat.rawValue)"]
-        try LocalCluster.run(addresses: try addresses(), folder: folder, flags: resources.flags + http.flags + logging)
+        let flags = resources.flags + http.flags + outside.flags + logging
+        try LocalCluster.run(addresses: try addresses(), folder: folder, flags: flags)
     }
 
     private func addresses() throws -> [HostPort] {
@@ -118,6 +121,7 @@ struct DevOptions: ParsableArguments {
         configuration.development = try developmentSettings()
         configuration.servesPage = !headless
         http.apply(to: &configuration)
+        outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         // No other node can take over, so waiting polls are not worth waiting for.
         configuration.limits.node.shutdownGraceMilliseconds = 250

@@ -54,6 +54,8 @@ struct ServeCommand: ParsableCommand {
 
     @OptionGroup var http: HTTPOptions
 
+    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
     @Option(help: "trace, debug, info, notice, warning, error or critical.")
@@ -90,6 +92,7 @@ struct ServeCommand: ParsableCommand {
             discoveryTimeoutSeconds: discoveryTimeout, hostName: ProcessInfo.processInfo.hostName)
         configuration.repairsFromPeers = repairFromPeers
         http.apply(to: &configuration)
+        outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         return configuration
     }

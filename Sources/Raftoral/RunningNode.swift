@@ -97,11 +97,16 @@ public final class RunningNode: WorkflowClient {
         var registry = WorkflowRegistry()
         try register(&registry)
         let workflows = registry
+        try configuration.prepareOutsideCalls()
         let started = try await loop.hop { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
             configuration.limits.wire = configuration.limits.wire.fittingDescriptors(configuration.limits.reactor)
             var plain = loop.environment(disk: disk, randomSeed: generator.next())
+            let client = configuration.allowedURLs.isEmpty ? nil : CurlClient(on: loop, caFile: configuration.urlCAFile)
+            plain.httpClient = client
+            var isRunning = false
+            defer { if !isRunning { client?.close() } }
             adjust(&plain)
             let security: Security
             do throws(SecurityFailure) {
@@ -130,6 +135,7 @@ public final class RunningNode: WorkflowClient {
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
                 security.warnIfOpen(configuration.address)
+                isRunning = true
                 return .success(RunningNode(node, admin, security, files, loop, logger, workflows.codec))
             } catch {
                 admin?.close()
@@ -153,6 +159,7 @@ public final class RunningNode: WorkflowClient {
             await bound.value.shutdown(grace: grace)
             admin.value?.close()
             security.value.close()
+            (security.value.environment.httpClient as? CurlClient)?.close()
         }
     }
 

@@ -15,7 +15,7 @@ final class NameResolution: LoopResource {
 
     /// Completes once, later; never when it was cancelled.
     init(
-        loop: EventLoop, address: HostPort, completion: @escaping (Answer) -> Void
+        loop: EventLoop, address: HostPort, on threads: WorkThreads? = nil, completion: @escaping (Answer) -> Void
     ) throws(ReactorError) {
         self.loop = loop
         self.completion = completion
@@ -25,7 +25,7 @@ final class NameResolution: LoopResource {
             throw ReactorError(operation: "resolve", code: UV_ECANCELED.rawValue)
         }
         let item = WorkItem(loop: loop, body: { question.ask() }, completion: { [weak self] in self?.finish() })
-        loop.perform(item, on: loop.resolverThreads)
+        loop.perform(item, on: threads ?? loop.resolverThreads)
     }
 
     func cancel() {

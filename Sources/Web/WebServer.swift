@@ -32,7 +32,8 @@ package final class WebServer {
         self.logger = logger
         let configuration = node.configuration
         browsers = BrowserGuard(
-            names: [configuration.address.host, node.address.host, configuration.hostName],
+            names: [configuration.address.host, node.address.host, configuration.hostName]
+                + [try? OutsideURL(configuration.advertisedURL ?? "").address.host].compactMap { $0 },
             added: configuration.httpHosts)
     }
 

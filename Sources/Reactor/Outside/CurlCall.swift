@@ -1,0 +1,124 @@
+import RaftoralBase
+import RaftoralCCurlShims
+
+/// One POST: the name is resolved, then libcurl transfers. One timer bounds both.
+final class CurlCall {
+    typealias Outcome = Result<OutsideResponse, OutsideFailure>
+
+    private let request: OutsideRequest
+    private let client: CurlClient
+    private var completion: ((Outcome) -> Void)?
+    private var timer: (any ScheduledTimer)?
+    private var resolution: NameResolution?
+    private var transfer: OpaquePointer?
+    private var response = OutsideResponse(status: 0)
+    private var headerByteCount = 0
+    /// Why a callback has ended the transfer.
+    private var refusal: String?
+
+    init(_ request: OutsideRequest, of client: CurlClient, completion: @escaping (Outcome) -> Void) {
+        self.request = request
+        self.client = client
+        self.completion = completion
+    }
+
+    func start() {
+        let url = request.target.url
+        fail(after: request.timeout, "no response within \(request.timeout / 1_000_000) ms")
+        guard url.hostIsName else { return send(addresses: nil) }
+        do throws(ReactorError) {
+            resolution = try NameResolution(loop: client.loop, address: url.address, on: client.resolverThreads) {
+                [weak self] answer in
+                switch answer {
+                case .success(let found):
+                    let hosts = SocketAddress.interleaved(found).map(\.hostPort.host)
+                    let list = hosts.map { $0.contains(":") ? "[\($0)]" : $0 }.joined(separator: ",")
+                    self?.send(addresses: "+\(url.address):\(list)")
+                case .failure(let error): self?.fail(after: 0, "cannot resolve \(url.address.host): \(error.reason)")
+                }
+            }
+        } catch {
+            fail(after: 0, "cannot resolve \(url.address.host): \(error.reason)")
+        }
+    }
+
+    /// Nil: without the completion.
+    func end(_ outcome: Outcome?) {
+        guard let completion else { return }
+        self.completion = nil
+        timer?.cancel()
+        resolution?.cancel()
+        if let transfer, let multi = client.multi { raftoral_curl_free(multi, transfer) }
+        (timer, resolution, transfer) = (nil, nil, nil)
+        client.remove(self)
+        if let outcome { completion(outcome) }
+    }
+
+    func transferDidEnd() {
+        guard let transfer else { return }
+        if let reason = refusal ?? raftoral_curl_failure(transfer).map({ String(cString: $0) }) {
+            return end(.failure(OutsideFailure(reason)))
+        }
+        response.status = raftoral_curl_status(transfer)
+        end(.success(response))
+    }
+
+    static func from(_ data: UnsafeMutableRawPointer?) -> CurlCall? {
+        data.map { Unmanaged<CurlCall>.fromOpaque($0).takeUnretainedValue() }
+    }
+
+    private func fail(after delay: Nanoseconds, _ reason: String) {
+        timer?.cancel()
+        timer = client.loop.clock.schedule(after: delay) { [self] in end(.failure(OutsideFailure(reason))) }
+    }
+
+    /// `NAME:` removes a header that libcurl would add, and `NAME;` sends an empty one.
+    private var headerLines: String {
+        var lines = request.fields.map { name, value in
+            value.allSatisfy { $0 == " " || $0 == "\t" } ? "\(name);" : "\(name): \(value)"
+        }
+        lines += ["expect:"] + (request.fields.contains { $0.name == "content-type" } ? [] : ["content-type:"])
+        return lines.map { $0 + "\0" }.joined()
+    }
+
+    private func send(addresses: String?) {
+        guard let multi = client.multi else { return fail(after: 0, "the HTTP client is closed") }
+        transfer = raftoral_curl_post(
+            multi, request.target.url.text, headerLines, request.body, request.body.count, addresses, client.caFile,
+            Unmanaged.passUnretained(self).toOpaque(),
+            { bytes, _, count, owner in
+                CurlCall.from(owner)?.take(line: UnsafeRawBufferPointer(start: bytes, count: count)) == true ? count : 0
+            },
+            { bytes, _, count, owner in
+                CurlCall.from(owner)?.take(body: UnsafeRawBufferPointer(start: bytes, count: count)) == true ? count : 0
+            })
+        if transfer == nil { fail(after: 0, "libcurl has refused the call: it needs release 7.75 or later, with TLS") }
+    }
+
+    private func take(line: UnsafeRawBufferPointer) -> Bool {
+        headerByteCount += line.count
+        guard headerByteCount <= OutsideRequest.outsideHeaderByteCountMax else {
+            refusal = "the headers of the response have more than \(OutsideRequest.outsideHeaderByteCountMax) bytes"
+            return false
+        }
+        if line.starts(with: "HTTP/".utf8) {
+            // Informational responses may come first.
+            response.fields = []
+        } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
+            var value = line[(colon + 1)...].drop { $0 <= 0x20 }
+            while let last = value.last, last <= 0x20 { value = value.dropLast() }
+            let name = String(decoding: line[..<colon], as: UTF8.self).lowercased()
+            response.fields.append((name, String(decoding: value, as: UTF8.self)))
+        }
+        return true
+    }
+
+    private func take(body: UnsafeRawBufferPointer) -> Bool {
+        guard response.body.count + body.count <= request.responseByteCountMax else {
+            refusal = "the response has more than \(request.responseByteCountMax) bytes"
+            return false
+        }
+        response.body.append(contentsOf: body)
+        return true
+    }
+}

@@ -54,6 +54,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsPolls = NodeInjectedBugs(rawValue: 1 << 20)
     /// A task stays in the queue of one worker as long as that worker polls now and then.
     public static let ignoresStickyTimeouts = NodeInjectedBugs(rawValue: 1 << 21)
+    /// A run whose worker pins it follows its target all the same.
+    public static let forgetsPins = NodeInjectedBugs(rawValue: 1 << 30)
     /// Tasks that have ended stay in their queues, and use up their rates.
     public static let keepsDeadTasks = NodeInjectedBugs(rawValue: 1 << 22)
 }

@@ -124,6 +124,7 @@ extension ExecutionMachine {
         // The cluster has level 7 a moment before the engine has.
         case .registerNamespace where !rules.readsStore, .updateNamespace where !rules.readsStore,
             .delete where !rules.readsStore, .configureQueue where !rules.readsStore,
+            .deployment where !rules.readsStore, .runOptions where !rules.readsStore,
             .putEndpoint where !rules.hasNexus, .startBatch where !rules.readsStore:
             throw .outdated
         case .pause where !rules.readsStore, .unpause where !rules.readsStore: throw .outdated
@@ -226,6 +227,12 @@ extension ExecutionMachine {
         case .cancelStandaloneActivity(let cancel): return try apply(cancel.request, &change)
         case .terminateStandaloneActivity(let end): return try apply(end.request, &change)
         case .deleteStandaloneActivity(let deletion): return try apply(deletion.request, &change)
+        case .deployment(let deployment): return try apply(deployment, &change)
+        case .runOptions(let options):
+            let run = try running(options.request.workflowExecution, orNewestOf: options.firstRunID)
+            return try update(run, &change) { run, change throws(ExecutionRejection) in
+                try run.changeOptions(options.request, in: scope, &change)
+            }
         case .configureQueue(let settings):
             try apply(settings, &change)
             return .done

@@ -23,6 +23,7 @@ public final class ExecutionMachine {
     package var scheduler: (any Scheduler)?
     package var zones = TimeZones()
     package let endpoints = NexusEndpoints()
+    package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
     public package(set) var namespaces = Namespaces()
@@ -110,6 +111,7 @@ public final class ExecutionMachine {
         }
         noteOwner(of: run)
         if run.state.slot != nil || run.countedSlot != nil || !run.freedSlots.isEmpty { countSlots(of: run, &change) }
+        if run.state.versioningBox != nil { countPin(of: run, &change) }
         if !run.withdrawnActivities.isEmpty {
             change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
             run.withdrawnActivities = []
@@ -262,6 +264,7 @@ public final class ExecutionMachine {
         runningCount == other.runningCount && byteCount == other.byteCount && resetPieces == other.resetPieces
             && namespaces.all.map(\.slotCounts) == other.namespaces.all.map(\.slotCounts)
             && namespaces.all.map(\.record) == other.namespaces.all.map(\.record) && storedState == other.storedState
+            && namespaces.all.elementsEqual(other.namespaces.all, by: { $0.hasSameDeployments(as: $1) })
             && storedSettings == other.storedSettings && proposals == other.proposals
             && variables.hasSameState(as: other.variables) && zones == other.zones
             && endpoints.hasSameState(as: other.endpoints)

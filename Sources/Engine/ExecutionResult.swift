@@ -18,6 +18,8 @@ public enum ExecutionEffect: Equatable, Sendable {
     case namespaceDeleted(Namespace.Number)
     /// A queue has other settings, or a slot of its limit is free.
     case queueChanged(Namespace.Number, QueueKind, String)
+    /// The tasks of these queues go to other versions.
+    case routingChanged(Namespace.Number, queues: [String])
     /// The run waits for a limit, or does so no more.
     case admissionChanged(LogIndex)
     /// A run has changed that has Nexus operations, or has had some until now.
@@ -46,6 +48,9 @@ public enum ExecutionResult: Equatable, Sendable {
     case completed(next: TaskToken?, activities: [TaskToken], resetEventID: Int64 = 0)
     case heartbeat(isCancelRequested: Bool, isPaused: Bool = false, isReset: Bool = false)
     case options(Temporal.ActivityOptions)
+    case runOptions(Temporal.WorkflowExecutionOptions)
+    /// Of a worker deployment, with the token that it has now.
+    indirect case routed(before: DeploymentRouting, conflictToken: [UInt8])
     /// This proposal was applied before; whoever waited for it has its answer from then.
     case duplicate
     case refused(ExecutionRejection)
@@ -57,6 +62,7 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case invalid(String)
     case exhausted(String)
     case precondition(String)
+    case exists(String)
     /// The workflow task of the run fails again and again.
     case notReady(String)
     /// The run is trying to end, or to complete a task at all, and takes no signal meanwhile.

@@ -21,6 +21,8 @@ public struct EngineInjectedBugs: Sendable {
     public var keepsBreakingUpdates = false
     /// A run knows only the last 16 signals of the runs before it.
     public var forgetsSignalsOfEarlierRuns = false
+    /// A run whose worker pins it follows its target all the same.
+    public var forgetsPins = false
 
     public init() {}
 }

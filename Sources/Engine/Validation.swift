@@ -70,6 +70,7 @@ public enum Validation {
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
         return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, takesZones: true)
+            ?? versioningOverride(start.versioningOverride)
             ?? callbacks(of: start) ?? event(start.byteCount + start.completionCallbacks.byteCount)
     }
 

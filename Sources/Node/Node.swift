@@ -19,6 +19,7 @@ public final class Node {
         NamespaceManagement.self,
         QueueManagement.self,
         StandaloneActivities.self,
+        WorkerDeployments.self,
         Batches.self,
         Nexus.self,
         Schedules.self,

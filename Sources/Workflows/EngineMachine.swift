@@ -284,6 +284,7 @@ package final class EngineMachine: StateMachine {
         tables = EngineTables(storing: engine)
         engine.injectedBugs.appendsDuringTasks = injectedBugs.contains(.appendsDuringTasks)
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
+        engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
         engine.injectedBugs.forgetsActivityStarts = injectedBugs.contains(.forgetsActivityStarts)

@@ -74,9 +74,13 @@ extension Execution {
         _ start: ExecutionCommand.StartActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         guard let place = activities.place(ofEvent: start.scheduledEventID), activities[place].isWaiting,
-            activities[place].attempt == start.attempt,
+            activities[place].attempt == start.attempt, takes(activities[place], on: WorkerVersion(start.version)),
             start.taskQueue.isEmpty || start.taskQueue.isExactly(activities[place].attributes.taskQueue?.name ?? "")
         else { throw .notFound("the activity task is gone") }
+        if mustMove(before: WorkerVersion(start.version)) {
+            move(to: WorkerVersion(start.version), &change)
+            return .done
+        }
         return .task(try handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
     }
 
@@ -111,6 +115,7 @@ extension Execution {
         for scheduledID in scheduledIDs {
             guard let place = activities.place(ofEvent: scheduledID), activities[place].isWaiting else { continue }
             if change.rules.readsStore, !mayBeginEagerly(activities[place]) { continue }
+            guard takes(activities[place], on: taskVersion) else { continue }
             left -= fixedByteCount + history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
             if let token = try? handOut(activity: place, identity: identity, requestID: "\(change.index)", change) {

@@ -58,6 +58,8 @@ enum Target {
         case .unpause(let unpause): self.init(unpause.request.run)
         case .update(let update): self.init(update.request.workflowExecution)
         case .reset(let reset): self = .workflow(id: reset.request.workflowExecution?.workflowID ?? "", runID: "")
+        case .runOptions(let options): self.init(options.request.workflowExecution, orNewestOf: options.firstRunID)
+        case .deployment: self = .none
         case .resetStickyQueue(let reset): self.init(reset.execution)
         case .delete(let deletion): self.init(deletion.execution)
         case .pauseActivity(let pause): self.init(pause.request.activityID, of: pause.request.run)

@@ -36,6 +36,7 @@ extension Execution {
         child.workflowTaskTimeout = Temporal.Duration(
             milliseconds: Self.workflowTaskTimeout(child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }
+        if !change.rules.obeysAllFields { child.versioningOverride = [] }
         if change.rules.recordsDetails {
             if child.workflowIDReusePolicy == .unspecified { child.workflowIDReusePolicy = .allowDuplicate }
             child.searchAttributes?.addTypes(attributeTypes)
@@ -51,7 +52,7 @@ extension Execution {
                     workflowTaskCompletedEventID: completedID, workflowIDReusePolicy: child.workflowIDReusePolicy,
                     retryPolicy: child.retryPolicy, cronSchedule: child.cronSchedule, header: child.header,
                     memo: child.memo, searchAttributes: child.searchAttributes, inheritBuildID: child.inheritBuildID,
-                    priority: child.priority)),
+                    priority: child.priority, versioningOverride: child.versioningOverride)),
             change, userMetadata: metadata)
         state.children.append(
             PendingChild(
@@ -172,6 +173,6 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes {
             workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
             workflowTaskTimeout: workflowTaskTimeout, workflowIDReusePolicy: workflowIDReusePolicy,
             retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo, searchAttributes: searchAttributes,
-            header: header, priority: priority)
+            header: header, priority: priority, versioningOverride: versioningOverride)
     }
 }

@@ -107,6 +107,7 @@ extension ExecutionMachine {
         let start = ExecutionCommand.Start(
             runID: parent.makeRunID("child \(message.initiatedEventID)", change), request: request, parent: relation,
             former: change.former, function: message.function)
+        do { _ = try versioning(for: start) } catch { return refuse(.invalidVersioningOverride) }
         guard case .started(_, let runID, _, _)? = try? apply(start, &change) else {
             return refuse(.workflowAlreadyExists)
         }

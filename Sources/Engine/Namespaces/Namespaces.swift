@@ -14,6 +14,8 @@ public final class Namespace {
     var newestEndMilliseconds: Int64 = 0
 
     package internal(set) var slotCounts = SlotCounts()
+    /// Nil: it has none, and no pinned runs.
+    package internal(set) var deployments: Deployments?
     /// Of `record.queues`.
     var settingsByteCount = 0
 
@@ -176,6 +178,7 @@ extension ExecutionMachine {
         try endpoints.requireNoTarget(in: scope)
         namespaces.remove(scope)
         scheduler?.didDelete(scope)
+        deploymentChanges.deletedNamespaces.append(scope.number)
         runningCount -= scope.runningCount
         let functions = cache.unorderedRuns.filter { $0.space === scope && $0.isFunction && $0.isRunning }
         functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }

@@ -29,6 +29,7 @@ extension ExecutionState {
     mutating func replay(_ event: Temporal.HistoryEvent, now: Int64) {
         let id = event.eventID
         guard let attributes = event.attributes else { return }
+        replayVersioning(attributes)
         if let ended = attributes.endedActivity { activities.removeAll { $0.scheduledEventID == ended } }
         if let ended = attributes.endedChild { children.removeAll { $0.initiatedEventID == ended } }
         if let answered = attributes.answeredMessage { outbox.removeAll { $0.initiatedEventID == answered } }
@@ -104,7 +105,8 @@ extension OutgoingMessage {
                 parentClosePolicy: asked.parentClosePolicy, control: asked.control,
                 workflowIDReusePolicy: asked.workflowIDReusePolicy, retryPolicy: asked.retryPolicy,
                 cronSchedule: asked.cronSchedule, header: asked.header, memo: asked.memo,
-                searchAttributes: asked.searchAttributes, priority: asked.priority)
+                searchAttributes: asked.searchAttributes, priority: asked.priority,
+                versioningOverride: asked.versioningOverride)
             content = .startChild(command)
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let asked):
             content = .signal(

@@ -28,6 +28,7 @@ extension ExecutionMachine {
         try requireRoom(for: chain, request)
         var restored = base.restored(before: finishID, reset, change)
         restored.slot = try base.slot(afterReplacing: newest)
+        let optionEvents = try restored.takeOptions(of: base.state, request, in: scope)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
         // Callers that were attached after the reset point wait, too.
@@ -57,6 +58,7 @@ extension ExecutionMachine {
                     if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
                 }
             }
+            for (event, links) in optionEvents { run.append(event, change, links: links) }
             run.didChangeOutbox()
             for child in run.state.children { report(child, to: run, &change) }
             run.scheduleWorkflowTask(&change)
@@ -132,9 +134,10 @@ extension ExecutionMachine {
     {
         let finishID = request.workflowTaskFinishEventID
         // With room for the events of the reset itself, and of the first workflow task.
-        var count = finishID + 8
+        var count = finishID + 8 + Int64(request.postResetOperations.count)
         var byteCount =
             chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + (64 << 10)
+        for operation in request.postResetOperations { byteCount += operation.encoded().count }
         for run in chain {
             let isBase = run === chain[0]
             for id in (isBase ? finishID : 1)...run.history.count {

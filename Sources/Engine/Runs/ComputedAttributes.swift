@@ -11,7 +11,9 @@ extension Execution {
             fields[name] = Temporal.Payload(keywords: keywords)
             shown = Temporal.SearchAttributes(indexedFields: fields)
         }
-        if !state.resetPoints.isEmpty {
+        if let builds = state.versioning?.buildIDs, !builds.isEmpty {
+            show("BuildIds", builds)
+        } else if !state.resetPoints.isEmpty {
             show("BuildIds", ["unversioned"] + state.resetPoints.map { "unversioned:\($0.buildID)" })
         }
         let pausedTypes = Set(activities.compactMap { $0.pause == nil ? nil : $0.attributes.activityType?.name })

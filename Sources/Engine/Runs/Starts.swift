@@ -14,6 +14,8 @@ extension ExecutionMachine {
             throw .invalid(reason)
         }
         if let reason = Validation.zone(of: request.cronSchedule, among: zones) { throw .invalid(reason) }
+        // Before a running workflow is terminated for it.
+        if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
         let last = lookUp(workflowID: request.workflowID)
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
@@ -126,7 +128,7 @@ extension ExecutionMachine {
             delay = (schedule.next(after: change.now) ?? change.now) - change.now
         }
         let timeout = start.request.workflowExecutionTimeout.milliseconds
-        let isEager =
+        let mayBeEager =
             start.request.requestEagerExecution && delay == 0
             && (!rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
             && scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
@@ -137,7 +139,9 @@ extension ExecutionMachine {
             parent: start.parent, root: start.parent?.root, executionMilliseconds: change.now + delay,
             function: start.function)
         state.lastCompletionResult = start.outcome?.result ?? []
+        state.versioning = try versioning(for: start)
         let run = insert(state, change)
+        let isEager = mayBeEager && run.workflowVersion == .init(options: start.request.eagerWorkerDeploymentOptions)
         return try update(run, &change) { run, change throws(ExecutionRejection) in
             if !start.request.completionCallbacks.isEmpty {
                 run.register(
@@ -193,7 +197,7 @@ extension Execution {
         let runTimeout = shorter(request.workflowRunTimeout.milliseconds, executionTimeout)
         let delay = state.firstTaskMilliseconds - state.startedMilliseconds
         let parent = state.parent
-        return Temporal.WorkflowExecutionStartedEventAttributes(
+        var attributes = Temporal.WorkflowExecutionStartedEventAttributes(
             workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespace,
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
@@ -213,6 +217,8 @@ extension Execution {
             rootWorkflowExecution: state.root, priority: request.priority,
             completionCallbacks: state.callbacks.map(\.callback),
             propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
+        state.versioning?.record(in: &attributes)
+        return attributes
     }
 }
 
@@ -225,6 +231,7 @@ extension Temporal.StartWorkflowExecutionRequest {
             kept.header = []
         }
         kept.requestEagerExecution = false
+        (kept.versioningOverride, kept.eagerWorkerDeploymentOptions) = ([], [])
         kept.links = []
         kept.completionCallbacks = []
         kept.onConflictOptions = nil

@@ -82,7 +82,7 @@ extension Execution {
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
         }
         let signalCount = recentSignalCount(change)
-        let state = ExecutionState(
+        var state = ExecutionState(
             runID: makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, signalRequestIDs: self.state.signalRequestIDs.suffix(signalCount),
             firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
@@ -94,6 +94,7 @@ extension Execution {
             signalMilliseconds: self.state.signalMilliseconds.suffix(signalCount),
             inheritedSignalCount: change.rules.keepsRecentSignals ? Int64(signalCount) : 0,
             resetPoints: self.state.resetPoints)
+        state.versioning = versioning(forSuccessorOn: request.taskQueue?.name ?? "", initiator)
         return Successor(
             state: state, input: request.input, header: request.header, former: self.state.runID, initiator: initiator,
             failure: failure)
@@ -189,6 +190,10 @@ extension Execution {
         var delay = asked.backoffStartInterval.milliseconds
         if delay == 0 { delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds)) }
         let successor = successor(next, attempt: 1, after: delay, .workflow, change)
+        let behavior = change.rules.obeysAllFields ? asked.initialVersioningBehavior : .unspecified
+        if behavior != .unspecified {
+            successor.state.versioning = versioning(forSuccessorOn: next.taskQueue?.name ?? "", .workflow, behavior)
+        }
         self.successor = successor
         close(
             .continuedAsNew,
@@ -204,7 +209,7 @@ extension Execution {
                     backoffStartInterval: asked.backoffStartInterval,
                     header: asked.header, memo: asked.memo?.encoded() ?? [],
                     searchAttributes: (change.rules.recordsDetails ? next.searchAttributes : asked.searchAttributes)?
-                        .encoded() ?? [], inheritBuildID: asked.inheritBuildID)),
+                        .encoded() ?? [], inheritBuildID: asked.inheritBuildID, initialVersioningBehavior: behavior)),
             change)
     }
 }

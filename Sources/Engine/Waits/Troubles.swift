@@ -88,6 +88,13 @@ extension ExecutionState {
 
     /// As lists have them. Workers and later runs get only those of the request.
     package var listedAttributes: Temporal.SearchAttributes? {
+        guard let versioning else { return attributesWithProblems }
+        var attributes = attributesWithProblems ?? .init()
+        versioning.add(to: &attributes)
+        return attributes
+    }
+
+    private var attributesWithProblems: Temporal.SearchAttributes? {
         guard let trouble, trouble.persists, function == nil else { return request.searchAttributes }
         let (category, cause) =
             trouble.isTimeout

@@ -21,7 +21,7 @@ package struct Wait: Sendable {
     package var queue: String
     /// Only if it fails.
     package var failingActivity = ""
-    /// One of the constants, or the type of the failure. Empty: it is not known.
+    /// One of the constants, the type of the failure, or the version to which a queued run is pinned. Empty: it is not known.
     package var cause = ""
 
     /// 0: the state does not tell.
@@ -63,9 +63,13 @@ extension Execution {
                 name: awaitedLimit ?? "")
         }
         if let task = state.workflowTask, task.startedIndex == 0 {
-            return Wait(kind: .queuedWorkflowTask, queue: queue, sinceMilliseconds: task.scheduledMilliseconds)
+            return Wait(
+                kind: .queuedWorkflowTask, queue: queue, cause: pinCause, sinceMilliseconds: task.scheduledMilliseconds)
         }
-        if let wait = activityWait { return kind == .activity ? standaloneWait(wait) : wait }
+        if var wait = activityWait {
+            if wait.kind == .queuedActivity { wait.cause = pinCause }
+            return kind == .activity ? standaloneWait(wait) : wait
+        }
         if let task = state.workflowTask {
             return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
         }
@@ -83,6 +87,9 @@ extension Execution {
         if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
         return Wait(kind: isFunction ? .workflowTask : .signal, queue: queue)
     }
+
+    /// Pinned runs wait for other workers than the rest of their queue.
+    private var pinCause: String { state.versioning?.pin.label ?? "" }
 
     private func failingCode(in queue: String) -> Wait? {
         if let stalled = state.function?.stalled, !stalled.isEmpty {

@@ -16,7 +16,8 @@ extension ExecutionMachine {
                 let offer = offers.remove(at: place)
                 let start = ExecutionCommand.StartWorkflowTask(
                     run: index, scheduledEventID: task.scheduledEventID, attempt: task.attempt,
-                    identity: offer.identity, requestID: offer.requestID, isFromStickyQueue: offer.isFromStickyQueue)
+                    identity: offer.identity, requestID: offer.requestID, isFromStickyQueue: offer.isFromStickyQueue,
+                    version: offer.version)
                 let result = try? handOut(run, offer.requestID, &change) { run, change throws(ExecutionRejection) in
                     try run.startWorkflowTask(start, &change)
                 }
@@ -26,12 +27,13 @@ extension ExecutionMachine {
                     let activity = run.activities.element(ofEvent: scheduledEventID),
                     let place = offers.firstIndex(where: {
                         $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")
+                            && run.takes(activity, on: WorkerVersion($0.version))
                     })
                 else { continue }
                 let offer = offers.remove(at: place)
                 let start = ExecutionCommand.StartActivity(
                     run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
-                    identity: offer.identity, requestID: offer.requestID)
+                    identity: offer.identity, requestID: offer.requestID, version: offer.version)
                 let result = try? handOut(run, offer.requestID, &change) { run, change throws(ExecutionRejection) in
                     try run.startActivity(start, &change)
                 }

@@ -56,7 +56,7 @@ package struct StableHash {
     package init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
 
     /// What a workflow is found by once there are several groups. Tokens outlive upgrades, so they have it already.
-    static func workflow(_ workflowID: String, in namespace: String) -> UInt64 {
+    package static func workflow(_ workflowID: String, in namespace: String) -> UInt64 {
         var hash = StableHash()
         hash.add(namespace)
         hash.add(0)

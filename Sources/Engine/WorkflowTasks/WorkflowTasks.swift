@@ -73,7 +73,8 @@ extension Execution {
     ) -> Temporal.WorkflowTaskStartedEventAttributes {
         Temporal.WorkflowTaskStartedEventAttributes(
             scheduledEventID: scheduled, identity: task.identity, requestID: task.requestID,
-            suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount)
+            suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount,
+            targetWorkerDeploymentVersionChanged: state.versioning?.isTargetChanged ?? false)
     }
 
     /// Puts the events of a task that ends into the history, as far as they are not there yet.
@@ -121,7 +122,7 @@ extension Execution {
         _ start: ExecutionCommand.StartWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         guard let task = state.workflowTask, task.startedIndex == 0, task.scheduledEventID == start.scheduledEventID,
-            task.attempt == start.attempt
+            task.attempt == start.attempt, WorkerVersion(start.version) == workflowVersion
         else { throw .notFound("the workflow task is gone") }
         // Who has the run not in its cache gets the whole history, and is asked again as one of many.
         if !start.isFromStickyQueue { state.sticky = nil }
@@ -139,6 +140,7 @@ extension Execution {
         task.suggestsContinueAsNew =
             history.count >= Self.suggestedEventCountMax || history.byteCount >= Self.suggestedByteCountMax
         state.workflowTask = task
+        didHandOut(to: workflowVersion)
         return token(of: task)
     }
 
@@ -190,13 +192,12 @@ extension Execution {
         let delivered = updates(with: task).map(\.updateID)
         if mayDiscard(task, request, change.rules) { return discard(request, delivered, &change) }
         let ids = storeEvents(of: task, change)
-        let completedID = append(
-            .workflowTaskCompletedEventAttributes(
-                Temporal.WorkflowTaskCompletedEventAttributes(
-                    scheduledEventID: ids.scheduled, startedEventID: ids.started, identity: request.identity,
-                    binaryChecksum: request.binaryChecksum, workerVersion: request.build,
-                    sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)),
-            change)
+        var completed = Temporal.WorkflowTaskCompletedEventAttributes(
+            scheduledEventID: ids.scheduled, startedEventID: ids.started, identity: request.identity,
+            binaryChecksum: request.binaryChecksum, workerVersion: request.build,
+            sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)
+        recordVersion(request.versioningBehavior, in: &completed, &change)
+        let completedID = append(.workflowTaskCompletedEventAttributes(completed), change)
         if change.rules.recordsDetails { addResetPoint(request, completedID, change) }
         state.previousStartedEventID = ids.started
         state.workflowTask = nil
@@ -229,7 +230,7 @@ extension Execution {
     private func mayDiscard(
         _ task: PendingWorkflowTask, _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ rules: Rules
     ) -> Bool {
-        guard task.isSpeculative, request.isOnlyRejection, state.bufferedEvents.isEmpty else { return false }
+        guard task.isSpeculative, request.isOnlyRejection, state.bufferedEvents.isEmpty, !isMoving else { return false }
         let eventCountMax: Int64 = request.capabilities?.discardSpeculativeWorkflowTaskWithEvents == true ? 10 : 0
         return !rules.discardsTasksSafely || history.count - (state.previousStartedEventID + 1) <= eventCountMax
     }
@@ -257,9 +258,8 @@ extension Execution {
         _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ completedID: Int64, _ change: borrowing Change
     ) {
         state.buildPlace = 0
-        guard let build = request.build?.buildID, !build.isEmpty, Validation.name(build, "BuildId") == nil else {
-            return
-        }
+        let build = taskVersion.isUnversioned ? request.build?.buildID ?? "" : taskVersion.build
+        guard !build.isEmpty, Validation.name(build, "BuildId") == nil else { return }
         if let place = state.resetPoints.firstIndex(where: { $0.buildID == build }) {
             state.buildPlace = Int32(place + 1)
             return
@@ -306,7 +306,9 @@ extension Execution {
     private func startNext(
         for request: Temporal.RespondWorkflowTaskCompletedRequest, _ change: inout Change
     ) -> TaskToken? {
-        guard request.returnNewWorkflowTask, state.sticky != nil || change.rules.fillsAnswers, state.workflowTask != nil
+        guard request.returnNewWorkflowTask, state.sticky != nil || change.rules.fillsAnswers,
+            state.workflowTask != nil,
+            taskVersion == workflowVersion
         else { return nil }
         change.effects.removeAll { $0 == .workflowTaskQueued(id.index) }
         return handOut(identity: request.identity, requestID: "\(change.index)", change)

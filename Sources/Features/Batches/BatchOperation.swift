@@ -15,6 +15,7 @@ extension BatchOperation {
         case .cancellationOperation: .cancelWorkflow
         case .deletionOperation: .deleteWorkflow
         case .resetOperation: .resetWorkflow
+        case .updateWorkflowOptionsOperation: .updateWorkflowExecutionOptions
         case .unpauseActivitiesOperation: .unpauseActivity
         case .resetActivitiesOperation: .resetActivity
         case .updateActivityOptionsOperation: .updateActivityOptions
@@ -36,6 +37,7 @@ extension BatchOperation {
         case .cancellationOperation(let asked): asked.identity
         case .deletionOperation(let asked): asked.identity
         case .resetOperation(let asked): asked.identity
+        case .updateWorkflowOptionsOperation(let asked): asked.identity
         case .unpauseActivitiesOperation(let asked): asked.identity
         case .resetActivitiesOperation(let asked): asked.identity
         case .updateActivityOptionsOperation(let asked): asked.identity
@@ -50,6 +52,7 @@ extension BatchOperation {
         case .terminationOperation: .terminationOperation(.init(identity: identity))
         case .signalOperation: .signalOperation(.init(identity: identity))
         case .resetOperation: .resetOperation(.init(identity: identity))
+        case .updateWorkflowOptionsOperation: .updateWorkflowOptionsOperation(.init(identity: identity))
         case .updateActivityOptionsOperation: .updateActivityOptionsOperation(.init(identity: identity))
         default: self
         }
@@ -64,7 +67,11 @@ extension BatchOperation {
         case .signalOperation(let asked):
             return Validation.signal(.init(signalName: asked.signal, input: asked.input, header: asked.header))
         case .resetOperation(let asked):
-            return asked.target == nil ? "the batch job needs the workflow task or the build to reset to" : nil
+            return asked.target == nil
+                ? "the batch job needs the workflow task or the build to reset to"
+                : Validation.operations(afterReset: asked.postResetOperations)
+        case .updateWorkflowOptionsOperation(let asked):
+            return Validation.options(asked.workflowExecutionOptions, asked.updateMask)
         case .unpauseActivitiesOperation(let asked):
             return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
         case .resetActivitiesOperation(let asked):
@@ -105,6 +112,11 @@ extension BatchOperation {
                 workflowExecution: .init(workflowID: id, runID: followsChain ? "" : runID), signalName: asked.signal,
                 input: asked.input, identity: identity, header: asked.header)
             (commands, step.firstRunID) = ([.signal(.init(request: request))], chain)
+        case .updateWorkflowOptionsOperation(let asked):
+            let request = Temporal.UpdateWorkflowExecutionOptionsRequest(
+                workflowExecution: run.execution, workflowExecutionOptions: asked.workflowExecutionOptions,
+                updateMask: asked.updateMask, identity: identity)
+            commands = [.runOptions(.init(request: request, firstRunID: chain))]
         case .deletionOperation: commands = [.delete(.init(execution: run.execution))]
         case .cancelActivitiesOperation(let asked):
             let request = Temporal.RequestCancelActivityExecutionRequest(
@@ -197,7 +209,8 @@ extension Temporal.BatchOperationReset {
                 workflowExecution: execution, reason: job.request.reason, workflowTaskFinishEventID: $0,
                 requestID: "batch/\(job.number)/\(run.id.index)",
                 resetReapplyType: options?.resetReapplyType ?? resetReapplyType,
-                resetReapplyExcludeTypes: options?.resetReapplyExcludeTypes ?? [], identity: identity)
+                resetReapplyExcludeTypes: options?.resetReapplyExcludeTypes ?? [], identity: identity,
+                postResetOperations: postResetOperations)
         }
     }
 }

@@ -16,6 +16,8 @@ struct Explanation {
     /// Workers poll the queue for the other kind of tasks.
     private let isPolledOtherwise: Bool
     private let isBusy: Bool
+    /// That gets the tasks, where only other versions have workers.
+    private let unpolledVersion: WorkerVersion?
 
     init(_ group: WaitGroup, _ reason: WaitReason, _ wait: Wait?, _ survey: WaitSurvey) {
         (self.group, self.reason, self.wait) = (group, reason, wait)
@@ -24,7 +26,9 @@ struct Explanation {
         isPolledOtherwise =
             pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
         isBusy = survey.busyQueues.contains(queue)
-        similarQueue = reason == .noWorker && !isPolledOtherwise ? pollers.similar(to: queue) : nil
+        unpolledVersion = survey.unpolledVersions[group.id]
+        similarQueue =
+            reason == .noWorker && !isPolledOtherwise && unpolledVersion == nil ? pollers.similar(to: queue) : nil
     }
 
     // MARK: - The filter
@@ -40,7 +44,8 @@ struct Explanation {
         let type = (Column.type.rawValue, group.type)
         let terms: [(String, String)] =
             switch reason {
-            case .noWorker, .backlog: [queue]
+            case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
+            case .backlog: [queue]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails: [type, cause]
             case .activityFails: [(WaitColumn.activity.rawValue, group.activity), cause]
@@ -71,8 +76,17 @@ struct Explanation {
             + (isPolled ? "" : " No worker polls \(queue) now.")
     }
 
+    private var isPinned: Bool { unpolledVersion.map { $0.label.isExactly(group.cause) && !$0.isUnversioned } ?? false }
+
     var summary: String {
         switch reason {
+        case .noWorker where unpolledVersion?.isUnversioned == true:
+            return
+                "Only versioned workers poll the task queue \(queue) for \(tasks), and no version of theirs gets these."
+        case .noWorker where unpolledVersion != nil:
+            return
+                "No worker of version \"\(Self.short(unpolledVersion?.label ?? ""))\" polls the task queue \(queue) for \(tasks)."
+                + (isPinned ? " The workflows are pinned to it." : " It is the current or the ramping version.")
         case .noWorker:
             let what =
                 isPolledOtherwise ? " for \(tasks)" : group.kind == .queuedActivity ? " for the activity \(name)" : ""
@@ -111,6 +125,10 @@ struct Explanation {
 
     var remedy: String {
         switch reason {
+        case .noWorker where isPinned:
+            return "Start a worker of this version, or move the workflows with 'raftoral deployment pin'."
+        case .noWorker where unpolledVersion != nil:
+            return "Start such a worker, or choose a version that has workers with 'raftoral deployment set-current'."
         case .noWorker:
             let start = "Start a worker for this queue. If one runs, check its address, namespace and role."
             return similarQueue == nil

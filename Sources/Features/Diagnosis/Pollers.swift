@@ -26,6 +26,8 @@ struct Pollers: Sendable {
     let isComplete: Bool
     let hasLeader: Bool
     let nowMilliseconds: Int64
+    /// Of the namespaces that have worker deployments. The bucket of a run depends on it.
+    private(set) var names: [Namespace.Number: String] = [:]
     private let places: [QueueName: Int]
 
     /// - Parameter ownMilliseconds: the time, if no leader has answered.
@@ -41,11 +43,31 @@ struct Pollers: Sendable {
     static func ask(_ workflows: Workflows, detailing namespace: String = "", completion: @escaping (Pollers) -> Void) {
         workflows.askForPollers(detailing: namespace) {
             let time = max(workflows.engine.newestMilliseconds, workflows.node.clock.wallMilliseconds)
-            completion(Pollers($0, ownMilliseconds: time))
+            var pollers = Pollers($0, ownMilliseconds: time)
+            for queue in pollers.queues where queue.versions != nil {
+                pollers.names[queue.namespaceNumber] = workflows.engine.namespaces[number: queue.namespaceNumber]?.name
+            }
+            completion(pollers)
         }
     }
 
     subscript(queue: QueueName) -> QueueReport? { places[queue].map { queues[$0].report } }
+
+    /// Where the task goes. Nil: the queue has no workers at all.
+    func destination(of route: TaskRoute, in queue: QueueName) -> (version: WorkerVersion, isPolled: Bool)? {
+        guard let place = places[queue] else { return nil }
+        let versions = queues[place].versions ?? QueueVersions(polled: [""])
+        var routing = QueueRouting()
+        (routing.members, routing.current) = (
+            versions.members.map { WorkerVersion($0) }, WorkerVersion(versions.current)
+        )
+        routing.ramping = versions.isRamping ? WorkerVersion(versions.ramping) : nil
+        routing.percentage = Float(versions.percentage)
+        let version = routing.version(for: route, in: queue.isForActivities ? .activity : .workflow)
+        return (version, versions.polled.contains { $0.isExactly(version.text) })
+    }
+
+    func hasVersions(_ queue: QueueName) -> Bool { places[queue].map { queues[$0].versions != nil } ?? false }
 
     /// A polled queue whose name differs by a typing mistake.
     func similar(to queue: QueueName) -> String? {

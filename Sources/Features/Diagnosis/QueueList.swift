@@ -19,12 +19,13 @@ extension WaitSurvey {
         for queue in entries.lazy.filter({ $0.group.kind == .activity }).map({ QueueName($0.group) }) {
             change(queue) { _ in }
         }
+        let lacksVersion = Set(entries.lazy.filter { $0.reason == .noWorker }.map { QueueName($0.group) })
         try database.each(
             "SELECT queue, kind, count(*), min(due_ms) FROM run_tasks WHERE namespace = ? AND kind <= 1 GROUP BY queue, kind LIMIT ?",
             [.integer(Int64(namespace)), .integer(Int64(Self.groupCountMax))]
         ) { row in
             let queue = QueueName(namespace, row.text(0), isForActivities: row.integer(1) == 1)
-            let reason = reason(in: queue, since: row.integer(3))
+            let reason = lacksVersion.contains(queue) ? .noWorker : reason(in: queue, since: row.integer(3))
             change(queue) {
                 ($0.backlogCount, $0.oldestMilliseconds) = (UInt64(clamping: row.integer(2)), row.integer(3))
                 $0.problem = reason.isStuck ? reason : .unspecified

@@ -26,6 +26,8 @@ struct WaitSurvey {
     private(set) var entries: [Entry] = []
     /// No worker polls them, but activities are running.
     private(set) var busyQueues: Set<QueueName> = []
+    /// By the ids of groups: the version that their tasks go to, where only other versions have workers.
+    private(set) var unpolledVersions: [Int64: WorkerVersion] = [:]
     private let reader: RunReader
 
     init(of namespaces: [Namespace.Number], _ pollers: Pollers, group: GroupID, _ database: StateDatabase)
@@ -48,6 +50,7 @@ struct WaitSurvey {
         for place in entries.indices where entries[place].group.kind.rawValue <= last {
             entries[place].oldest = try oldest(of: entries[place].group)
         }
+        try judgeVersions()
         try judgeQueues()
     }
 
@@ -70,10 +73,26 @@ struct WaitSurvey {
         return try database.first(sql, [.number(index.rawValue)]) { try? reader.run(from: $0) } ?? nil
     }
 
+    /// During a ramp the runs of a group go to two versions. The one that has waited longest stands for all.
+    private mutating func judgeVersions() throws(StorageError) {
+        for (place, entry) in entries.enumerated() where entry.group.isQueued && pollers.isComplete {
+            let queue = QueueName(entry.group)
+            guard pollers.hasVersions(queue) || !entry.group.cause.isEmpty, let oldest = entry.oldest,
+                let run = try run(oldest.run)
+            else { continue }
+            run.workflowHash = StableHash.workflow(run.request.workflowID, in: pollers.names[queue.namespace] ?? "")
+            guard let goal = pollers.destination(of: run.route, in: queue), !goal.isPolled else { continue }
+            unpolledVersions[entry.group.id] = goal.version
+            if pollers.nowMilliseconds &- oldest.sinceMilliseconds >= Self.unpolledMillisecondsMax {
+                entries[place].reason = .noWorker
+            }
+        }
+    }
+
     /// All runs that wait in one queue have the same reason: that of its oldest task.
     private mutating func judgeQueues() throws(StorageError) {
         var oldest: [QueueName: (sinceMilliseconds: Int64, run: LogIndex)] = [:]
-        for entry in entries where entry.group.isQueued {
+        for entry in entries where entry.group.isQueued && unpolledVersions[entry.group.id] == nil {
             let queue = QueueName(entry.group)
             if let own = entry.oldest, oldest[queue].map({ own < $0 }) ?? true { oldest[queue] = own }
         }
@@ -84,7 +103,7 @@ struct WaitSurvey {
             }
             if running.contains(queue) || isRunning == true { busyQueues.insert(queue) }
         }
-        for (place, entry) in entries.enumerated() {
+        for (place, entry) in entries.enumerated() where unpolledVersions[entry.group.id] == nil {
             if entry.group.isQueued, let task = oldest[QueueName(entry.group)] {
                 entries[place].reason = reason(in: QueueName(entry.group), since: task.sinceMilliseconds)
             } else if entry.group.kind == .admission, let since = entry.oldest?.sinceMilliseconds, pollers.hasLeader,

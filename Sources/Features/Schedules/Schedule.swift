@@ -91,7 +91,8 @@ extension Temporal.NewWorkflowExecutionInfo {
             workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue, input: input,
             workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
             workflowTaskTimeout: workflowTaskTimeout, retryPolicy: retryPolicy, memo: memo,
-            searchAttributes: searchAttributes, header: header ?? [], userMetadata: userMetadata, priority: priority)
+            searchAttributes: searchAttributes, header: header ?? [], userMetadata: userMetadata, priority: priority,
+            versioningOverride: versioningOverride)
     }
 }
 

@@ -907,6 +907,51 @@ void   raftoral__polled_queue__free_unpacked
   assert(message->base.descriptor == &raftoral__polled_queue__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__queue_versions__init
+                     (Raftoral__QueueVersions         *message)
+{
+  static const Raftoral__QueueVersions init_value = RAFTORAL__QUEUE_VERSIONS__INIT;
+  *message = init_value;
+}
+size_t raftoral__queue_versions__get_packed_size
+                     (const Raftoral__QueueVersions *message)
+{
+  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__queue_versions__pack
+                     (const Raftoral__QueueVersions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__queue_versions__pack_to_buffer
+                     (const Raftoral__QueueVersions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__QueueVersions *
+       raftoral__queue_versions__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__QueueVersions *)
+     protobuf_c_message_unpack (&raftoral__queue_versions__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__queue_versions__free_unpacked
+                     (Raftoral__QueueVersions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__queue_versions__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__get_node_report_request__init
                      (Raftoral__GetNodeReportRequest         *message)
 {
@@ -3009,7 +3054,7 @@ const ProtobufCMessageDescriptor raftoral__get_pollers_response__descriptor =
   (ProtobufCMessageInit) raftoral__get_pollers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__polled_queue__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__polled_queue__field_descriptors[3] =
 {
   {
     "namespace_number",
@@ -3035,15 +3080,29 @@ static const ProtobufCFieldDescriptor raftoral__polled_queue__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "versions",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PolledQueue, versions),
+    &raftoral__queue_versions__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__polled_queue__field_indices_by_name[] = {
   0,   /* field[0] = namespace_number */
   1,   /* field[1] = report */
+  2,   /* field[2] = versions */
 };
-static const ProtobufCIntRange raftoral__polled_queue__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__polled_queue__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 60, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__polled_queue__descriptor =
 {
@@ -3053,11 +3112,114 @@ const ProtobufCMessageDescriptor raftoral__polled_queue__descriptor =
   "Raftoral__PolledQueue",
   "raftoral",
   sizeof(Raftoral__PolledQueue),
-  2,
+  3,
   raftoral__polled_queue__field_descriptors,
   raftoral__polled_queue__field_indices_by_name,
-  1,  raftoral__polled_queue__number_ranges,
+  2,  raftoral__polled_queue__number_ranges,
   (ProtobufCMessageInit) raftoral__polled_queue__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__queue_versions__field_descriptors[6] =
+{
+  {
+    "members",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__QueueVersions, n_members),
+    offsetof(Raftoral__QueueVersions, members),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "polled",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__QueueVersions, n_polled),
+    offsetof(Raftoral__QueueVersions, polled),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "current",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueueVersions, current),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_ramping",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueueVersions, is_ramping),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ramping",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueueVersions, ramping),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "percentage",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueueVersions, percentage),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__queue_versions__field_indices_by_name[] = {
+  2,   /* field[2] = current */
+  3,   /* field[3] = is_ramping */
+  0,   /* field[0] = members */
+  5,   /* field[5] = percentage */
+  1,   /* field[1] = polled */
+  4,   /* field[4] = ramping */
+};
+static const ProtobufCIntRange raftoral__queue_versions__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__queue_versions__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.QueueVersions",
+  "QueueVersions",
+  "Raftoral__QueueVersions",
+  "raftoral",
+  sizeof(Raftoral__QueueVersions),
+  6,
+  raftoral__queue_versions__field_descriptors,
+  raftoral__queue_versions__field_indices_by_name,
+  1,  raftoral__queue_versions__number_ranges,
+  (ProtobufCMessageInit) raftoral__queue_versions__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 #define raftoral__get_node_report_request__field_descriptors NULL

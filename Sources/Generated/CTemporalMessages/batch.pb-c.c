@@ -412,6 +412,51 @@ void   temporal__api__batch__v1__batch_operation_reset__free_unpacked
   assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_reset__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init
+                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions         *message)
+{
+  static const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions init_value = TEMPORAL__API__BATCH__V1__BATCH_OPERATION_UPDATE_WORKFLOW_EXECUTION_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *
+       temporal__api__batch__v1__batch_operation_update_workflow_execution_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *)
+     protobuf_c_message_unpack (&temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__batch__v1__batch_operation_unpause_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities         *message)
 {
@@ -961,7 +1006,7 @@ const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_delet
   (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_deletion__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_reset__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_reset__field_descriptors[5] =
 {
   {
     "reset_type",
@@ -1011,17 +1056,30 @@ static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "post_reset_operations",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Batch__V1__BatchOperationReset, n_post_reset_operations),
+    offsetof(Temporal__Api__Batch__V1__BatchOperationReset, post_reset_operations),
+    &temporal__api__workflow__v1__post_reset_operation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__batch__v1__batch_operation_reset__field_indices_by_name[] = {
   2,   /* field[2] = identity */
   3,   /* field[3] = options */
+  4,   /* field[4] = post_reset_operations */
   1,   /* field[1] = reset_reapply_type */
   0,   /* field[0] = reset_type */
 };
 static const ProtobufCIntRange temporal__api__batch__v1__batch_operation_reset__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_reset__descriptor =
 {
@@ -1031,11 +1089,75 @@ const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_reset
   "Temporal__Api__Batch__V1__BatchOperationReset",
   "temporal.api.batch.v1",
   sizeof(Temporal__Api__Batch__V1__BatchOperationReset),
-  4,
+  5,
   temporal__api__batch__v1__batch_operation_reset__field_descriptors,
   temporal__api__batch__v1__batch_operation_reset__field_indices_by_name,
   1,  temporal__api__batch__v1__batch_operation_reset__number_ranges,
   (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_reset__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_update_workflow_execution_options__field_descriptors[3] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_execution_options",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions, workflow_execution_options),
+    &temporal__api__workflow__v1__workflow_execution_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_mask",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions, update_mask),
+    &temporal__api__common__v1__field_mask__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__batch__v1__batch_operation_update_workflow_execution_options__field_indices_by_name[] = {
+  0,   /* field[0] = identity */
+  2,   /* field[2] = update_mask */
+  1,   /* field[1] = workflow_execution_options */
+};
+static const ProtobufCIntRange temporal__api__batch__v1__batch_operation_update_workflow_execution_options__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.batch.v1.BatchOperationUpdateWorkflowExecutionOptions",
+  "BatchOperationUpdateWorkflowExecutionOptions",
+  "Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions",
+  "temporal.api.batch.v1",
+  sizeof(Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions),
+  3,
+  temporal__api__batch__v1__batch_operation_update_workflow_execution_options__field_descriptors,
+  temporal__api__batch__v1__batch_operation_update_workflow_execution_options__field_indices_by_name,
+  1,  temporal__api__batch__v1__batch_operation_update_workflow_execution_options__number_ranges,
+  (ProtobufCMessageInit) temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__batch__v1__batch_operation_unpause_activities__field_descriptors[6] =

@@ -1743,7 +1743,7 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__modify_workflow_pro
   (ProtobufCMessageInit) temporal__api__command__v1__modify_workflow_properties_command_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors[12] =
+static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors[13] =
 {
   {
     "workflow_type",
@@ -1889,12 +1889,25 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__continue_as_ne
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "initial_versioning_behavior",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes, initial_versioning_behavior),
+    &temporal__api__enums__v1__continue_as_new_versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_indices_by_name[] = {
   5,   /* field[5] = backoff_start_interval */
   7,   /* field[7] = cron_schedule */
   8,   /* field[8] = header */
   11,   /* field[11] = inherit_build_id */
+  12,   /* field[12] = initial_versioning_behavior */
   2,   /* field[2] = input */
   9,   /* field[9] = memo */
   6,   /* field[6] = retry_policy */
@@ -1908,7 +1921,7 @@ static const ProtobufCIntRange temporal__api__command__v1__continue_as_new_workf
 {
   { 1, 0 },
   { 11, 7 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor =
 {
@@ -1918,14 +1931,14 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__continue_as_new_wor
   "Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes",
   "temporal.api.command.v1",
   sizeof(Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttributes),
-  12,
+  13,
   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_descriptors,
   temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__field_indices_by_name,
   2,  temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__command__v1__start_child_workflow_execution_command_attributes__field_descriptors[18] =
+static const ProtobufCFieldDescriptor temporal__api__command__v1__start_child_workflow_execution_command_attributes__field_descriptors[19] =
 {
   {
     "namespace",
@@ -2143,6 +2156,18 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__start_child_wo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "versioning_override",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__command__v1__start_child_workflow_execution_command_attributes__field_indices_by_name[] = {
   9,   /* field[9] = control */
@@ -2157,6 +2182,7 @@ static const unsigned temporal__api__command__v1__start_child_workflow_execution
   11,   /* field[11] = retry_policy */
   15,   /* field[15] = search_attributes */
   3,   /* field[3] = task_queue */
+  18,   /* field[18] = versioning_override */
   5,   /* field[5] = workflow_execution_timeout */
   1,   /* field[1] = workflow_id */
   10,   /* field[10] = workflow_id_reuse_policy */
@@ -2167,7 +2193,7 @@ static const unsigned temporal__api__command__v1__start_child_workflow_execution
 static const ProtobufCIntRange temporal__api__command__v1__start_child_workflow_execution_command_attributes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor =
 {
@@ -2177,7 +2203,7 @@ const ProtobufCMessageDescriptor temporal__api__command__v1__start_child_workflo
   "Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes",
   "temporal.api.command.v1",
   sizeof(Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes),
-  18,
+  19,
   temporal__api__command__v1__start_child_workflow_execution_command_attributes__field_descriptors,
   temporal__api__command__v1__start_child_workflow_execution_command_attributes__field_indices_by_name,
   1,  temporal__api__command__v1__start_child_workflow_execution_command_attributes__number_ranges,

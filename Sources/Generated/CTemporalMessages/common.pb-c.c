@@ -367,6 +367,51 @@ void   temporal__api__common__v1__activity_type__free_unpacked
   assert(message->base.descriptor == &temporal__api__common__v1__activity_type__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__common__v1__worker_version_capabilities__init
+                     (Temporal__Api__Common__V1__WorkerVersionCapabilities         *message)
+{
+  static const Temporal__Api__Common__V1__WorkerVersionCapabilities init_value = TEMPORAL__API__COMMON__V1__WORKER_VERSION_CAPABILITIES__INIT;
+  *message = init_value;
+}
+size_t temporal__api__common__v1__worker_version_capabilities__get_packed_size
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__common__v1__worker_version_capabilities__pack
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__common__v1__worker_version_capabilities__pack_to_buffer
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Common__V1__WorkerVersionCapabilities *
+       temporal__api__common__v1__worker_version_capabilities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Common__V1__WorkerVersionCapabilities *)
+     protobuf_c_message_unpack (&temporal__api__common__v1__worker_version_capabilities__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__common__v1__worker_version_capabilities__free_unpacked
+                     (Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__common__v1__worker_version_capabilities__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__common__v1__worker_version_stamp__init
                      (Temporal__Api__Common__V1__WorkerVersionStamp         *message)
 {
@@ -1282,6 +1327,44 @@ const ProtobufCMessageDescriptor temporal__api__common__v1__activity_type__descr
   temporal__api__common__v1__activity_type__field_indices_by_name,
   1,  temporal__api__common__v1__activity_type__number_ranges,
   (ProtobufCMessageInit) temporal__api__common__v1__activity_type__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__common__v1__worker_version_capabilities__field_descriptors[1] =
+{
+  {
+    "use_versioning",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Common__V1__WorkerVersionCapabilities, use_versioning),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__common__v1__worker_version_capabilities__field_indices_by_name[] = {
+  0,   /* field[0] = use_versioning */
+};
+static const ProtobufCIntRange temporal__api__common__v1__worker_version_capabilities__number_ranges[1 + 1] =
+{
+  { 2, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__common__v1__worker_version_capabilities__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.common.v1.WorkerVersionCapabilities",
+  "WorkerVersionCapabilities",
+  "Temporal__Api__Common__V1__WorkerVersionCapabilities",
+  "temporal.api.common.v1",
+  sizeof(Temporal__Api__Common__V1__WorkerVersionCapabilities),
+  1,
+  temporal__api__common__v1__worker_version_capabilities__field_descriptors,
+  temporal__api__common__v1__worker_version_capabilities__field_indices_by_name,
+  1,  temporal__api__common__v1__worker_version_capabilities__number_ranges,
+  (ProtobufCMessageInit) temporal__api__common__v1__worker_version_capabilities__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__common__v1__worker_version_stamp__field_descriptors[2] =

@@ -694,6 +694,141 @@ void   raftoral__engine__end_count__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__end_count__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__change_deployment__init
+                     (Raftoral__Engine__ChangeDeployment         *message)
+{
+  static const Raftoral__Engine__ChangeDeployment init_value = RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__change_deployment__get_packed_size
+                     (const Raftoral__Engine__ChangeDeployment *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__change_deployment__pack
+                     (const Raftoral__Engine__ChangeDeployment *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__change_deployment__pack_to_buffer
+                     (const Raftoral__Engine__ChangeDeployment *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ChangeDeployment *
+       raftoral__engine__change_deployment__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ChangeDeployment *)
+     protobuf_c_message_unpack (&raftoral__engine__change_deployment__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__change_deployment__free_unpacked
+                     (Raftoral__Engine__ChangeDeployment *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__change_deployment__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__join_version__init
+                     (Raftoral__Engine__JoinVersion         *message)
+{
+  static const Raftoral__Engine__JoinVersion init_value = RAFTORAL__ENGINE__JOIN_VERSION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__join_version__get_packed_size
+                     (const Raftoral__Engine__JoinVersion *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__join_version__pack
+                     (const Raftoral__Engine__JoinVersion *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__join_version__pack_to_buffer
+                     (const Raftoral__Engine__JoinVersion *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__JoinVersion *
+       raftoral__engine__join_version__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__JoinVersion *)
+     protobuf_c_message_unpack (&raftoral__engine__join_version__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__join_version__free_unpacked
+                     (Raftoral__Engine__JoinVersion *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__join_version__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__change_run_options__init
+                     (Raftoral__Engine__ChangeRunOptions         *message)
+{
+  static const Raftoral__Engine__ChangeRunOptions init_value = RAFTORAL__ENGINE__CHANGE_RUN_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__change_run_options__get_packed_size
+                     (const Raftoral__Engine__ChangeRunOptions *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__change_run_options__pack
+                     (const Raftoral__Engine__ChangeRunOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__change_run_options__pack_to_buffer
+                     (const Raftoral__Engine__ChangeRunOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ChangeRunOptions *
+       raftoral__engine__change_run_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ChangeRunOptions *)
+     protobuf_c_message_unpack (&raftoral__engine__change_run_options__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__change_run_options__free_unpacked
+                     (Raftoral__Engine__ChangeRunOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__change_run_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__batch_job__init
                      (Raftoral__Engine__BatchJob         *message)
 {
@@ -3181,7 +3316,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[54] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[56] =
 {
   {
     "start",
@@ -3712,6 +3847,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "deployment",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, deployment),
+    &raftoral__engine__change_deployment__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_options",
+    61,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, run_options),
+    &raftoral__engine__change_run_options__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "start_standalone_activity",
     70,
     PROTOBUF_C_LABEL_NONE,
@@ -3841,27 +4000,28 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   25,   /* field[25] = announce_query */
   41,   /* field[41] = batch_step */
   2,   /* field[2] = cancel */
-  45,   /* field[45] = cancel_standalone_activity */
-  51,   /* field[51] = complete_operation */
+  47,   /* field[47] = cancel_standalone_activity */
+  53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
   31,   /* field[31] = create_schedule */
   29,   /* field[29] = delete */
-  49,   /* field[49] = delete_endpoint */
+  51,   /* field[51] = delete_endpoint */
   28,   /* field[28] = delete_namespace */
   34,   /* field[34] = delete_schedule */
-  47,   /* field[47] = delete_standalone_activity */
+  49,   /* field[49] = delete_standalone_activity */
+  44,   /* field[44] = deployment */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
-  50,   /* field[50] = end_nexus_attempt */
+  52,   /* field[52] = end_nexus_attempt */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
-  52,   /* field[52] = pause */
+  54,   /* field[54] = pause */
   16,   /* field[16] = pause_activity */
-  48,   /* field[48] = put_endpoint */
+  50,   /* field[50] = put_endpoint */
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
@@ -3872,30 +4032,32 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   23,   /* field[23] = reset_sticky_queue */
   9,   /* field[9] = return_activity */
   5,   /* field[5] = return_workflow_task */
+  45,   /* field[45] = run_options */
   13,   /* field[13] = search_attributes */
   1,   /* field[1] = signal */
   0,   /* field[0] = start */
   8,   /* field[8] = start_activity */
   40,   /* field[40] = start_batch */
-  44,   /* field[44] = start_standalone_activity */
+  46,   /* field[46] = start_standalone_activity */
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
-  46,   /* field[46] = terminate_standalone_activity */
+  48,   /* field[48] = terminate_standalone_activity */
   36,   /* field[36] = time_zone */
-  53,   /* field[53] = unpause */
+  55,   /* field[55] = unpause */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
-  { 70, 44 },
-  { 80, 48 },
-  { 95, 52 },
-  { 0, 54 }
+  { 60, 44 },
+  { 70, 46 },
+  { 80, 50 },
+  { 95, 54 },
+  { 0, 56 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -3905,10 +4067,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  54,
+  56,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  5,  raftoral__engine__execution_command__number_ranges,
+  6,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4002,7 +4164,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_token__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[6] =
 {
   {
     "queue",
@@ -4064,6 +4226,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   1,   /* field[1] = for_activities */
@@ -4071,11 +4245,13 @@ static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   3,   /* field[3] = identity */
   0,   /* field[0] = queue */
   4,   /* field[4] = request_id */
+  5,   /* field[5] = version */
 };
-static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 60, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
 {
@@ -4085,10 +4261,10 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   "Raftoral__Engine__TaskOffer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskOffer),
-  5,
+  6,
   raftoral__engine__task_offer__field_descriptors,
   raftoral__engine__task_offer__field_indices_by_name,
-  1,  raftoral__engine__task_offer__number_ranges,
+  2,  raftoral__engine__task_offer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5157,6 +5333,276 @@ const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor =
   raftoral__engine__end_count__field_indices_by_name,
   1,  raftoral__engine__end_count__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__end_count__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__change_deployment__field_descriptors[10] =
+{
+  {
+    "join",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, join),
+    &raftoral__engine__join_version__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "create",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, create),
+    &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, delete_),
+    &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set_current",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, set_current),
+    &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set_ramping",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, set_ramping),
+    &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set_manager",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, set_manager),
+    &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "create_version",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, create_version),
+    &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_version",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, delete_version),
+    &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "set_metadata",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ChangeDeployment, action_case),
+    offsetof(Raftoral__Engine__ChangeDeployment, set_metadata),
+    &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unpolled_build_ids",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__ChangeDeployment, n_unpolled_build_ids),
+    offsetof(Raftoral__Engine__ChangeDeployment, unpolled_build_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__change_deployment__field_indices_by_name[] = {
+  1,   /* field[1] = create */
+  6,   /* field[6] = create_version */
+  2,   /* field[2] = delete */
+  7,   /* field[7] = delete_version */
+  0,   /* field[0] = join */
+  3,   /* field[3] = set_current */
+  5,   /* field[5] = set_manager */
+  8,   /* field[8] = set_metadata */
+  4,   /* field[4] = set_ramping */
+  9,   /* field[9] = unpolled_build_ids */
+};
+static const ProtobufCIntRange raftoral__engine__change_deployment__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ChangeDeployment",
+  "ChangeDeployment",
+  "Raftoral__Engine__ChangeDeployment",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ChangeDeployment),
+  10,
+  raftoral__engine__change_deployment__field_descriptors,
+  raftoral__engine__change_deployment__field_indices_by_name,
+  1,  raftoral__engine__change_deployment__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__change_deployment__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__join_version__field_descriptors[3] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__JoinVersion, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__JoinVersion, queue),
+    &raftoral__engine__version_queue__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__JoinVersion, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__join_version__field_indices_by_name[] = {
+  2,   /* field[2] = identity */
+  1,   /* field[1] = queue */
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange raftoral__engine__join_version__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.JoinVersion",
+  "JoinVersion",
+  "Raftoral__Engine__JoinVersion",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__JoinVersion),
+  3,
+  raftoral__engine__join_version__field_descriptors,
+  raftoral__engine__join_version__field_indices_by_name,
+  1,  raftoral__engine__join_version__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__join_version__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__change_run_options__field_descriptors[2] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeRunOptions, request),
+    &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ChangeRunOptions, first_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__change_run_options__field_indices_by_name[] = {
+  1,   /* field[1] = first_run_id */
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__change_run_options__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ChangeRunOptions",
+  "ChangeRunOptions",
+  "Raftoral__Engine__ChangeRunOptions",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ChangeRunOptions),
+  2,
+  raftoral__engine__change_run_options__field_descriptors,
+  raftoral__engine__change_run_options__field_indices_by_name,
+  1,  raftoral__engine__change_run_options__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[12] =
@@ -6744,7 +7190,7 @@ const ProtobufCMessageDescriptor raftoral__engine__unpause_execution__descriptor
   (ProtobufCMessageInit) raftoral__engine__unpause_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descriptors[7] =
 {
   {
     "run",
@@ -6818,6 +7264,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_task__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartTask, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -6826,11 +7284,13 @@ static const unsigned raftoral__engine__start_task__field_indices_by_name[] = {
   4,   /* field[4] = request_id */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
+  6,   /* field[6] = version */
 };
-static const ProtobufCIntRange raftoral__engine__start_task__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_task__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 60, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_task__descriptor =
 {
@@ -6840,10 +7300,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_task__descriptor =
   "Raftoral__Engine__StartTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartTask),
-  6,
+  7,
   raftoral__engine__start_task__field_descriptors,
   raftoral__engine__start_task__field_indices_by_name,
-  1,  raftoral__engine__start_task__number_ranges,
+  2,  raftoral__engine__start_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7102,7 +7562,7 @@ const ProtobufCMessageDescriptor raftoral__engine__fail_workflow_task__descripto
   (ProtobufCMessageInit) raftoral__engine__fail_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_descriptors[7] =
 {
   {
     "run",
@@ -7176,6 +7636,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_activity__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartActivity, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -7184,11 +7656,13 @@ static const unsigned raftoral__engine__start_activity__field_indices_by_name[] 
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
   5,   /* field[5] = task_queue */
+  6,   /* field[6] = version */
 };
-static const ProtobufCIntRange raftoral__engine__start_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 60, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
 {
@@ -7198,10 +7672,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_activity__descriptor =
   "Raftoral__Engine__StartActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartActivity),
-  6,
+  7,
   raftoral__engine__start_activity__field_descriptors,
   raftoral__engine__start_activity__field_indices_by_name,
-  1,  raftoral__engine__start_activity__number_ranges,
+  2,  raftoral__engine__start_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7678,7 +8152,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[52] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[53] =
 {
   {
     "run_id",
@@ -8257,6 +8731,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning",
+    60,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, versioning_box_case),
+    offsetof(Raftoral__Engine__ExecutionState, versioning),
+    &raftoral__engine__run_versioning__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "activity",
     70,
     PROTOBUF_C_LABEL_NONE,
@@ -8308,12 +8794,12 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
   10,   /* field[10] = activities */
-  48,   /* field[48] = activity */
+  49,   /* field[49] = activity */
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
   12,   /* field[12] = buffered_events */
   47,   /* field[47] = build_place */
-  50,   /* field[50] = callbacks */
+  51,   /* field[51] = callbacks */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -8331,12 +8817,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   25,   /* field[25] = last_completion_result */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
-  49,   /* field[49] = operations */
+  50,   /* field[50] = operations */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
-  51,   /* field[51] = pauses */
+  52,   /* field[52] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
@@ -8357,17 +8843,19 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
   24,   /* field[24] = updates */
+  48,   /* field[48] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
   { 53, 46 },
-  { 70, 48 },
-  { 80, 49 },
-  { 95, 51 },
-  { 0, 52 }
+  { 60, 48 },
+  { 70, 49 },
+  { 80, 50 },
+  { 95, 52 },
+  { 0, 53 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -8377,10 +8865,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  52,
+  53,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  6,  raftoral__engine__execution_state__number_ranges,
+  7,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -747,7 +747,7 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_state__d
   temporal__api__enums__v1__batch_operation_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__enum_values_by_number[12] =
+static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__enum_values_by_number[13] =
 {
   { "BATCH_OPERATION_TYPE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
   { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 7 },
@@ -761,11 +761,12 @@ static const ProtobufCEnumValue temporal__api__enums__v1__batch_operation_type__
   { "BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_SIGNAL_WORKFLOW", 15 },
   { "BATCH_OPERATION_TYPE_DELETE_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_DELETE_WORKFLOW", 16 },
   { "BATCH_OPERATION_TYPE_RESET_WORKFLOW", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_RESET_WORKFLOW", 17 },
+  { "BATCH_OPERATION_TYPE_UPDATE_WORKFLOW_EXECUTION_OPTIONS", "TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_TYPE__BATCH_OPERATION_TYPE_UPDATE_WORKFLOW_EXECUTION_OPTIONS", 18 },
 };
 static const ProtobufCIntRange temporal__api__enums__v1__batch_operation_type__value_ranges[] = {
-{0, 0},{7, 1},{0, 12}
+{0, 0},{7, 1},{0, 13}
 };
-static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_type__enum_values_by_name[12] =
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_type__enum_values_by_name[13] =
 {
   { "BATCH_OPERATION_TYPE_CANCEL_ACTIVITY", 5 },
   { "BATCH_OPERATION_TYPE_CANCEL_WORKFLOW", 8 },
@@ -779,6 +780,7 @@ static const ProtobufCEnumValueIndex temporal__api__enums__v1__batch_operation_t
   { "BATCH_OPERATION_TYPE_UNPAUSE_ACTIVITY", 1 },
   { "BATCH_OPERATION_TYPE_UNSPECIFIED", 0 },
   { "BATCH_OPERATION_TYPE_UPDATE_ACTIVITY_OPTIONS", 2 },
+  { "BATCH_OPERATION_TYPE_UPDATE_WORKFLOW_EXECUTION_OPTIONS", 12 },
 };
 const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_type__descriptor =
 {
@@ -787,9 +789,9 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__batch_operation_type__de
   "BatchOperationType",
   "Temporal__Api__Enums__V1__BatchOperationType",
   "temporal.api.enums.v1",
-  12,
+  13,
   temporal__api__enums__v1__batch_operation_type__enum_values_by_number,
-  12,
+  13,
   temporal__api__enums__v1__batch_operation_type__enum_values_by_name,
   2,
   temporal__api__enums__v1__batch_operation_type__value_ranges,
@@ -1749,5 +1751,193 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__schedule_overlap_policy_
   temporal__api__enums__v1__schedule_overlap_policy__enum_values_by_name,
   1,
   temporal__api__enums__v1__schedule_overlap_policy__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__versioning_behavior__enum_values_by_number[3] =
+{
+  { "VERSIONING_BEHAVIOR_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED", 0 },
+  { "VERSIONING_BEHAVIOR_PINNED", "TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_PINNED", 1 },
+  { "VERSIONING_BEHAVIOR_AUTO_UPGRADE", "TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_AUTO_UPGRADE", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__versioning_behavior__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__versioning_behavior__enum_values_by_name[3] =
+{
+  { "VERSIONING_BEHAVIOR_AUTO_UPGRADE", 2 },
+  { "VERSIONING_BEHAVIOR_PINNED", 1 },
+  { "VERSIONING_BEHAVIOR_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__versioning_behavior__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.VersioningBehavior",
+  "VersioningBehavior",
+  "Temporal__Api__Enums__V1__VersioningBehavior",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__versioning_behavior__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__versioning_behavior__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__versioning_behavior__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__continue_as_new_versioning_behavior__enum_values_by_number[3] =
+{
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED", 0 },
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_AUTO_UPGRADE", "TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_AUTO_UPGRADE", 1 },
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_USE_RAMPING_VERSION", "TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_USE_RAMPING_VERSION", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__continue_as_new_versioning_behavior__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__continue_as_new_versioning_behavior__enum_values_by_name[3] =
+{
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_AUTO_UPGRADE", 1 },
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED", 0 },
+  { "CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_USE_RAMPING_VERSION", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__continue_as_new_versioning_behavior__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.ContinueAsNewVersioningBehavior",
+  "ContinueAsNewVersioningBehavior",
+  "Temporal__Api__Enums__V1__ContinueAsNewVersioningBehavior",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__continue_as_new_versioning_behavior__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__continue_as_new_versioning_behavior__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__continue_as_new_versioning_behavior__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__worker_versioning_mode__enum_values_by_number[3] =
+{
+  { "WORKER_VERSIONING_MODE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__WORKER_VERSIONING_MODE__WORKER_VERSIONING_MODE_UNSPECIFIED", 0 },
+  { "WORKER_VERSIONING_MODE_UNVERSIONED", "TEMPORAL__API__ENUMS__V1__WORKER_VERSIONING_MODE__WORKER_VERSIONING_MODE_UNVERSIONED", 1 },
+  { "WORKER_VERSIONING_MODE_VERSIONED", "TEMPORAL__API__ENUMS__V1__WORKER_VERSIONING_MODE__WORKER_VERSIONING_MODE_VERSIONED", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__worker_versioning_mode__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__worker_versioning_mode__enum_values_by_name[3] =
+{
+  { "WORKER_VERSIONING_MODE_UNSPECIFIED", 0 },
+  { "WORKER_VERSIONING_MODE_UNVERSIONED", 1 },
+  { "WORKER_VERSIONING_MODE_VERSIONED", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__worker_versioning_mode__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.WorkerVersioningMode",
+  "WorkerVersioningMode",
+  "Temporal__Api__Enums__V1__WorkerVersioningMode",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__worker_versioning_mode__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__worker_versioning_mode__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__worker_versioning_mode__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__worker_deployment_version_status__enum_values_by_number[7] =
+{
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_UNSPECIFIED", 0 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_INACTIVE", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_INACTIVE", 1 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_CURRENT", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_CURRENT", 2 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_RAMPING", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_RAMPING", 3 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_DRAINING", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_DRAINING", 4 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_DRAINED", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_DRAINED", 5 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_CREATED", "TEMPORAL__API__ENUMS__V1__WORKER_DEPLOYMENT_VERSION_STATUS__WORKER_DEPLOYMENT_VERSION_STATUS_CREATED", 6 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__worker_deployment_version_status__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__worker_deployment_version_status__enum_values_by_name[7] =
+{
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_CREATED", 6 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_CURRENT", 2 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_DRAINED", 5 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_DRAINING", 4 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_INACTIVE", 1 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_RAMPING", 3 },
+  { "WORKER_DEPLOYMENT_VERSION_STATUS_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__worker_deployment_version_status__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.WorkerDeploymentVersionStatus",
+  "WorkerDeploymentVersionStatus",
+  "Temporal__Api__Enums__V1__WorkerDeploymentVersionStatus",
+  "temporal.api.enums.v1",
+  7,
+  temporal__api__enums__v1__worker_deployment_version_status__enum_values_by_number,
+  7,
+  temporal__api__enums__v1__worker_deployment_version_status__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__worker_deployment_version_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__version_drainage_status__enum_values_by_number[3] =
+{
+  { "VERSION_DRAINAGE_STATUS_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__VERSION_DRAINAGE_STATUS__VERSION_DRAINAGE_STATUS_UNSPECIFIED", 0 },
+  { "VERSION_DRAINAGE_STATUS_DRAINING", "TEMPORAL__API__ENUMS__V1__VERSION_DRAINAGE_STATUS__VERSION_DRAINAGE_STATUS_DRAINING", 1 },
+  { "VERSION_DRAINAGE_STATUS_DRAINED", "TEMPORAL__API__ENUMS__V1__VERSION_DRAINAGE_STATUS__VERSION_DRAINAGE_STATUS_DRAINED", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__version_drainage_status__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__version_drainage_status__enum_values_by_name[3] =
+{
+  { "VERSION_DRAINAGE_STATUS_DRAINED", 2 },
+  { "VERSION_DRAINAGE_STATUS_DRAINING", 1 },
+  { "VERSION_DRAINAGE_STATUS_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__version_drainage_status__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.VersionDrainageStatus",
+  "VersionDrainageStatus",
+  "Temporal__Api__Enums__V1__VersionDrainageStatus",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__version_drainage_status__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__version_drainage_status__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__version_drainage_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__routing_config_update_state__enum_values_by_number[3] =
+{
+  { "ROUTING_CONFIG_UPDATE_STATE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__ROUTING_CONFIG_UPDATE_STATE__ROUTING_CONFIG_UPDATE_STATE_UNSPECIFIED", 0 },
+  { "ROUTING_CONFIG_UPDATE_STATE_IN_PROGRESS", "TEMPORAL__API__ENUMS__V1__ROUTING_CONFIG_UPDATE_STATE__ROUTING_CONFIG_UPDATE_STATE_IN_PROGRESS", 1 },
+  { "ROUTING_CONFIG_UPDATE_STATE_COMPLETED", "TEMPORAL__API__ENUMS__V1__ROUTING_CONFIG_UPDATE_STATE__ROUTING_CONFIG_UPDATE_STATE_COMPLETED", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__routing_config_update_state__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__routing_config_update_state__enum_values_by_name[3] =
+{
+  { "ROUTING_CONFIG_UPDATE_STATE_COMPLETED", 2 },
+  { "ROUTING_CONFIG_UPDATE_STATE_IN_PROGRESS", 1 },
+  { "ROUTING_CONFIG_UPDATE_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__routing_config_update_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.RoutingConfigUpdateState",
+  "RoutingConfigUpdateState",
+  "Temporal__Api__Enums__V1__RoutingConfigUpdateState",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__routing_config_update_state__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__routing_config_update_state__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__routing_config_update_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -3432,7 +3432,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__desc
   (ProtobufCMessageInit) temporal__api__history__v1__history_event__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors[31] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors[34] =
 {
   {
     "workflow_type",
@@ -3771,6 +3771,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_override",
+    33,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     35,
     PROTOBUF_C_LABEL_NONE,
@@ -3783,12 +3795,36 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "inherited_pinned_version",
+    37,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, inherited_pinned_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "eager_execution_accepted",
     38,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BOOL,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, eager_execution_accepted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "inherited_auto_upgrade_info",
+    39,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes, inherited_auto_upgrade_info),
     NULL,
     NULL,
     0,             /* flags */
@@ -3813,11 +3849,13 @@ static const unsigned temporal__api__history__v1__workflow_execution_started_eve
   9,   /* field[9] = continued_execution_run_id */
   11,   /* field[11] = continued_failure */
   19,   /* field[19] = cron_schedule */
-  29,   /* field[29] = eager_execution_accepted */
+  31,   /* field[31] = eager_execution_accepted */
   15,   /* field[15] = first_execution_run_id */
   20,   /* field[20] = first_workflow_task_backoff */
   23,   /* field[23] = header */
   14,   /* field[14] = identity */
+  32,   /* field[32] = inherited_auto_upgrade_info */
+  30,   /* field[30] = inherited_pinned_version */
   10,   /* field[10] = initiator */
   5,   /* field[5] = input */
   12,   /* field[12] = last_completion_result */
@@ -3827,12 +3865,13 @@ static const unsigned temporal__api__history__v1__workflow_execution_started_eve
   2,   /* field[2] = parent_workflow_execution */
   1,   /* field[1] = parent_workflow_namespace */
   24,   /* field[24] = parent_workflow_namespace_id */
-  28,   /* field[28] = priority */
-  30,   /* field[30] = propagated_nexus_serialization_context */
+  29,   /* field[29] = priority */
+  33,   /* field[33] = propagated_nexus_serialization_context */
   16,   /* field[16] = retry_policy */
   27,   /* field[27] = root_workflow_execution */
   22,   /* field[22] = search_attributes */
   4,   /* field[4] = task_queue */
+  28,   /* field[28] = versioning_override */
   18,   /* field[18] = workflow_execution_expiration_time */
   6,   /* field[6] = workflow_execution_timeout */
   25,   /* field[25] = workflow_id */
@@ -3840,16 +3879,17 @@ static const unsigned temporal__api__history__v1__workflow_execution_started_eve
   8,   /* field[8] = workflow_task_timeout */
   0,   /* field[0] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges[7 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 25, 23 },
   { 27, 24 },
   { 30, 26 },
-  { 35, 28 },
-  { 38, 29 },
-  { 44, 30 },
-  { 0, 31 }
+  { 33, 28 },
+  { 35, 29 },
+  { 37, 30 },
+  { 44, 33 },
+  { 0, 34 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor =
 {
@@ -3859,10 +3899,10 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   "Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes),
-  31,
+  34,
   temporal__api__history__v1__workflow_execution_started_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_execution_started_event_attributes__field_indices_by_name,
-  7,  temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges,
+  8,  temporal__api__history__v1__workflow_execution_started_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_started_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4058,7 +4098,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_execution_timed_out_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__field_descriptors[13] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__field_descriptors[14] =
 {
   {
     "new_execution_run_id",
@@ -4216,11 +4256,24 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "initial_versioning_behavior",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes, initial_versioning_behavior),
+    &temporal__api__enums__v1__continue_as_new_versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__field_indices_by_name[] = {
   7,   /* field[7] = backoff_start_interval */
   9,   /* field[9] = header */
   12,   /* field[12] = inherit_build_id */
+  13,   /* field[13] = initial_versioning_behavior */
   8,   /* field[8] = initiator */
   3,   /* field[3] = input */
   10,   /* field[10] = memo */
@@ -4236,7 +4289,7 @@ static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_co
 {
   { 1, 0 },
   { 12, 9 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor =
 {
@@ -4246,7 +4299,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   "Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttributes),
-  13,
+  14,
   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__field_indices_by_name,
   2,  temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__number_ranges,
@@ -4317,7 +4370,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_sched
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_task_scheduled_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors[6] =
 {
   {
     "scheduled_event_id",
@@ -4379,6 +4432,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "target_worker_deployment_version_changed",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes, target_worker_deployment_version_changed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__workflow_task_started_event_attributes__field_indices_by_name[] = {
   4,   /* field[4] = history_size_bytes */
@@ -4386,11 +4451,13 @@ static const unsigned temporal__api__history__v1__workflow_task_started_event_at
   2,   /* field[2] = request_id */
   0,   /* field[0] = scheduled_event_id */
   3,   /* field[3] = suggest_continue_as_new */
+  5,   /* field[5] = target_worker_deployment_version_changed */
 };
-static const ProtobufCIntRange temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 9, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__descriptor =
 {
@@ -4400,14 +4467,14 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_start
   "Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes),
-  5,
+  6,
   temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_task_started_event_attributes__field_indices_by_name,
-  1,  temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges,
+  2,  temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_task_started_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_completed_event_attributes__field_descriptors[7] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_completed_event_attributes__field_descriptors[10] =
 {
   {
     "scheduled_event_id",
@@ -4482,6 +4549,42 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_behavior",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes, versioning_behavior),
+    &temporal__api__enums__v1__versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_deployment_name",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes, worker_deployment_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_version",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes, deployment_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "metering_metadata",
     13,
     PROTOBUF_C_LABEL_NONE,
@@ -4496,18 +4599,23 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_
 };
 static const unsigned temporal__api__history__v1__workflow_task_completed_event_attributes__field_indices_by_name[] = {
   3,   /* field[3] = binary_checksum */
+  8,   /* field[8] = deployment_version */
   2,   /* field[2] = identity */
-  6,   /* field[6] = metering_metadata */
+  9,   /* field[9] = metering_metadata */
   0,   /* field[0] = scheduled_event_id */
   5,   /* field[5] = sdk_metadata */
   1,   /* field[1] = started_event_id */
+  6,   /* field[6] = versioning_behavior */
+  7,   /* field[7] = worker_deployment_name */
   4,   /* field[4] = worker_version */
 };
-static const ProtobufCIntRange temporal__api__history__v1__workflow_task_completed_event_attributes__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__workflow_task_completed_event_attributes__number_ranges[4 + 1] =
 {
   { 1, 0 },
-  { 13, 6 },
-  { 0, 7 }
+  { 8, 6 },
+  { 10, 7 },
+  { 13, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor =
 {
@@ -4517,10 +4625,10 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_compl
   "Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes),
-  7,
+  10,
   temporal__api__history__v1__workflow_task_completed_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_task_completed_event_attributes__field_indices_by_name,
-  2,  temporal__api__history__v1__workflow_task_completed_event_attributes__number_ranges,
+  4,  temporal__api__history__v1__workflow_task_completed_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_task_completed_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6233,7 +6341,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_properties
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_properties_modified_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__field_descriptors[20] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__field_descriptors[21] =
 {
   {
     "namespace",
@@ -6475,6 +6583,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__start_child_wo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "versioning_override",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__field_indices_by_name[] = {
   9,   /* field[9] = control */
@@ -6490,6 +6610,7 @@ static const unsigned temporal__api__history__v1__start_child_workflow_execution
   12,   /* field[12] = retry_policy */
   16,   /* field[16] = search_attributes */
   3,   /* field[3] = task_queue */
+  20,   /* field[20] = versioning_override */
   5,   /* field[5] = workflow_execution_timeout */
   1,   /* field[1] = workflow_id */
   11,   /* field[11] = workflow_id_reuse_policy */
@@ -6498,10 +6619,11 @@ static const unsigned temporal__api__history__v1__start_child_workflow_execution
   7,   /* field[7] = workflow_task_timeout */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 20 }
+  { 24, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor =
 {
@@ -6511,10 +6633,10 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__start_child_workflo
   "Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAttributes),
-  20,
+  21,
   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__field_descriptors,
   temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__field_indices_by_name,
-  1,  temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__number_ranges,
+  2,  temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__number_ranges,
   (ProtobufCMessageInit) temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7987,8 +8109,32 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__external_workflow_e
   (ProtobufCMessageInit) temporal__api__history__v1__external_workflow_execution_cancel_requested_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors[6] =
 {
+  {
+    "versioning_override",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unset_versioning_override",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, unset_versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
   {
     "attached_request_id",
     3,
@@ -8013,15 +8159,43 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_execu
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "identity",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, _priority_case),
+    offsetof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes, priority),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name[] = {
-  1,   /* field[1] = attached_completion_callbacks */
-  0,   /* field[0] = attached_request_id */
+  3,   /* field[3] = attached_completion_callbacks */
+  2,   /* field[2] = attached_request_id */
+  4,   /* field[4] = identity */
+  5,   /* field[5] = priority */
+  1,   /* field[1] = unset_versioning_override */
+  0,   /* field[0] = versioning_override */
 };
 static const ProtobufCIntRange temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges[1 + 1] =
 {
-  { 3, 0 },
-  { 0, 2 }
+  { 1, 0 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor =
 {
@@ -8031,7 +8205,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_execution_
   "Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes),
-  2,
+  6,
   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_execution_options_updated_event_attributes__field_indices_by_name,
   1,  temporal__api__history__v1__workflow_execution_options_updated_event_attributes__number_ranges,

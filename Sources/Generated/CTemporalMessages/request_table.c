@@ -16,6 +16,7 @@ static const raftoral_message_type batch_BatchOperationTerminateActivities;
 static const raftoral_message_type batch_BatchOperationTermination;
 static const raftoral_message_type batch_BatchOperationUnpauseActivities;
 static const raftoral_message_type batch_BatchOperationUpdateActivityOptions;
+static const raftoral_message_type batch_BatchOperationUpdateWorkflowExecutionOptions;
 static const raftoral_message_type command_CancelTimerCommandAttributes;
 static const raftoral_message_type command_CancelWorkflowExecutionCommandAttributes;
 static const raftoral_message_type command_Command;
@@ -177,13 +178,24 @@ static const raftoral_message_type worker_WorkerPollerInfo;
 static const raftoral_message_type worker_WorkerSlotsInfo;
 static const raftoral_message_type workflow_NewWorkflowExecutionInfo;
 static const raftoral_message_type workflow_OnConflictOptions;
+static const raftoral_message_type workflow_PostResetOperation;
+static const raftoral_message_type workflow_PostResetOperation_SignalWorkflow;
+static const raftoral_message_type workflow_PostResetOperation_UpdateWorkflowOptions;
+static const raftoral_message_type workflow_VersioningOverride;
+static const raftoral_message_type workflow_VersioningOverride_OneTimeOverride;
+static const raftoral_message_type workflow_VersioningOverride_PinnedOverride;
+static const raftoral_message_type workflow_WorkflowExecutionOptions;
 static const raftoral_message_type workflowservice_CountActivityExecutionsRequest;
 static const raftoral_message_type workflowservice_CountSchedulesRequest;
 static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_CreateScheduleRequest;
+static const raftoral_message_type workflowservice_CreateWorkerDeploymentRequest;
+static const raftoral_message_type workflowservice_CreateWorkerDeploymentVersionRequest;
 static const raftoral_message_type workflowservice_DeleteActivityExecutionRequest;
 static const raftoral_message_type workflowservice_DeleteScheduleRequest;
+static const raftoral_message_type workflowservice_DeleteWorkerDeploymentRequest;
+static const raftoral_message_type workflowservice_DeleteWorkerDeploymentVersionRequest;
 static const raftoral_message_type workflowservice_DeleteWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeActivityExecutionRequest;
@@ -191,6 +203,8 @@ static const raftoral_message_type workflowservice_DescribeBatchOperationRequest
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeScheduleRequest;
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest;
+static const raftoral_message_type workflowservice_DescribeWorkerDeploymentRequest;
+static const raftoral_message_type workflowservice_DescribeWorkerDeploymentVersionRequest;
 static const raftoral_message_type workflowservice_DescribeWorkerRequest;
 static const raftoral_message_type workflowservice_DescribeWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_ExecuteMultiOperationRequest;
@@ -208,6 +222,7 @@ static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsReq
 static const raftoral_message_type workflowservice_ListScheduleMatchingTimesRequest;
 static const raftoral_message_type workflowservice_ListSchedulesRequest;
 static const raftoral_message_type workflowservice_ListTaskQueuePartitionsRequest;
+static const raftoral_message_type workflowservice_ListWorkerDeploymentsRequest;
 static const raftoral_message_type workflowservice_ListWorkersRequest;
 static const raftoral_message_type workflowservice_ListWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_PatchScheduleRequest;
@@ -246,6 +261,9 @@ static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedR
 static const raftoral_message_type workflowservice_RespondWorkflowTaskCompletedRequest_QueryResultsEntry;
 static const raftoral_message_type workflowservice_RespondWorkflowTaskFailedRequest;
 static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest;
+static const raftoral_message_type workflowservice_SetWorkerDeploymentCurrentVersionRequest;
+static const raftoral_message_type workflowservice_SetWorkerDeploymentManagerRequest;
+static const raftoral_message_type workflowservice_SetWorkerDeploymentRampingVersionRequest;
 static const raftoral_message_type workflowservice_ShutdownWorkerRequest;
 static const raftoral_message_type workflowservice_SignalWithStartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest;
@@ -267,6 +285,9 @@ static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_ConcurrencyLimitUpdate;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_RateLimitUpdate;
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry;
+static const raftoral_message_type workflowservice_UpdateWorkerDeploymentVersionMetadataRequest;
+static const raftoral_message_type workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_UpsertEntriesEntry;
+static const raftoral_message_type workflowservice_UpdateWorkflowExecutionOptionsRequest;
 static const raftoral_message_type workflowservice_UpdateWorkflowExecutionRequest;
 
 static const raftoral_field_rule google_protobuf_DoubleValue_fields[2] = {
@@ -322,7 +343,7 @@ static const raftoral_field_rule batch_BatchOperationReset_fields[6] = {
     [2] = {.name = "reset_reapply_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_ResetOptions},
-    [5] = {.name = "post_reset_operations", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "operations after a reset"},
+    [5] = {.name = "post_reset_operations", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_PostResetOperation, .is_repeated = true, .count_max = 10},
 };
 static const raftoral_message_type batch_BatchOperationReset = {"temporal.api.batch.v1.BatchOperationReset", batch_BatchOperationReset_fields, 6};
 
@@ -377,6 +398,13 @@ static const raftoral_field_rule batch_BatchOperationUpdateActivityOptions_field
     [6] = {.name = "restore_original", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type batch_BatchOperationUpdateActivityOptions = {"temporal.api.batch.v1.BatchOperationUpdateActivityOptions", batch_BatchOperationUpdateActivityOptions_fields, 7};
+
+static const raftoral_field_rule batch_BatchOperationUpdateWorkflowExecutionOptions_fields[4] = {
+    [1] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_execution_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_WorkflowExecutionOptions},
+    [3] = {.name = "update_mask", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_FieldMask},
+};
+static const raftoral_message_type batch_BatchOperationUpdateWorkflowExecutionOptions = {"temporal.api.batch.v1.BatchOperationUpdateWorkflowExecutionOptions", batch_BatchOperationUpdateWorkflowExecutionOptions_fields, 4};
 
 static const raftoral_field_rule command_CancelTimerCommandAttributes_fields[2] = {
     [1] = {.name = "timer_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -552,7 +580,7 @@ static const raftoral_field_rule command_StartChildWorkflowExecutionCommandAttri
     [16] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
     [17] = {.name = "inherit_build_id", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [18] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
-    [19] = {.name = "versioning_override", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "worker versioning"},
+    [19] = {.name = "versioning_override", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride},
 };
 static const raftoral_message_type command_StartChildWorkflowExecutionCommandAttributes = {"temporal.api.command.v1.StartChildWorkflowExecutionCommandAttributes", command_StartChildWorkflowExecutionCommandAttributes_fields, 20};
 
@@ -762,14 +790,14 @@ static const raftoral_message_type common_SearchAttributes_IndexedFieldsEntry = 
 
 static const raftoral_field_rule common_WorkerVersionCapabilities_fields[5] = {
     [1] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "use_versioning", .form = RAFTORAL_FORM_VARINT, .limit = 0, .missing_feature = "worker versioning"},
+    [2] = {.name = "use_versioning", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [4] = {.name = "deployment_series_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type common_WorkerVersionCapabilities = {"temporal.api.common.v1.WorkerVersionCapabilities", common_WorkerVersionCapabilities_fields, 5};
 
 static const raftoral_field_rule common_WorkerVersionStamp_fields[4] = {
     [1] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [3] = {.name = "use_versioning", .form = RAFTORAL_FORM_VARINT, .limit = 0, .missing_feature = "worker versioning"},
+    [3] = {.name = "use_versioning", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type common_WorkerVersionStamp = {"temporal.api.common.v1.WorkerVersionStamp", common_WorkerVersionStamp_fields, 4};
 
@@ -793,7 +821,7 @@ static const raftoral_message_type deployment_Deployment = {"temporal.api.deploy
 static const raftoral_field_rule deployment_WorkerDeploymentOptions_fields[4] = {
     [1] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [3] = {.name = "worker_versioning_mode", .form = RAFTORAL_FORM_VARINT, .limit = 1, .missing_feature = "worker versioning"},
+    [3] = {.name = "worker_versioning_mode", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type deployment_WorkerDeploymentOptions = {"temporal.api.deployment.v1.WorkerDeploymentOptions", deployment_WorkerDeploymentOptions_fields, 4};
 
@@ -1551,7 +1579,7 @@ static const raftoral_field_rule workflow_NewWorkflowExecutionInfo_fields[17] = 
     [12] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
     [13] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
     [14] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
-    [15] = {.name = "versioning_override", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "worker versioning"},
+    [15] = {.name = "versioning_override", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride},
     [16] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
 };
 static const raftoral_message_type workflow_NewWorkflowExecutionInfo = {"temporal.api.workflow.v1.NewWorkflowExecutionInfo", workflow_NewWorkflowExecutionInfo_fields, 17};
@@ -1562,6 +1590,54 @@ static const raftoral_field_rule workflow_OnConflictOptions_fields[4] = {
     [3] = {.name = "attach_links", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflow_OnConflictOptions = {"temporal.api.workflow.v1.OnConflictOptions", workflow_OnConflictOptions_fields, 4};
+
+static const raftoral_field_rule workflow_PostResetOperation_fields[3] = {
+    [1] = {.name = "signal_workflow", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_PostResetOperation_SignalWorkflow},
+    [2] = {.name = "update_workflow_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_PostResetOperation_UpdateWorkflowOptions},
+};
+static const raftoral_message_type workflow_PostResetOperation = {"temporal.api.workflow.v1.PostResetOperation", workflow_PostResetOperation_fields, 3};
+
+static const raftoral_field_rule workflow_PostResetOperation_SignalWorkflow_fields[5] = {
+    [1] = {.name = "signal_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payloads},
+    [3] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
+    [4] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
+};
+static const raftoral_message_type workflow_PostResetOperation_SignalWorkflow = {"temporal.api.workflow.v1.PostResetOperation.SignalWorkflow", workflow_PostResetOperation_SignalWorkflow_fields, 5};
+
+static const raftoral_field_rule workflow_PostResetOperation_UpdateWorkflowOptions_fields[3] = {
+    [1] = {.name = "workflow_execution_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_WorkflowExecutionOptions},
+    [2] = {.name = "update_mask", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_FieldMask},
+};
+static const raftoral_message_type workflow_PostResetOperation_UpdateWorkflowOptions = {"temporal.api.workflow.v1.PostResetOperation.UpdateWorkflowOptions", workflow_PostResetOperation_UpdateWorkflowOptions_fields, 3};
+
+static const raftoral_field_rule workflow_VersioningOverride_fields[10] = {
+    [1] = {.name = "behavior", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "deployment", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_Deployment},
+    [3] = {.name = "pinned", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride_PinnedOverride},
+    [4] = {.name = "auto_upgrade", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "one_time", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride_OneTimeOverride},
+    [9] = {.name = "pinned_version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflow_VersioningOverride = {"temporal.api.workflow.v1.VersioningOverride", workflow_VersioningOverride_fields, 10};
+
+static const raftoral_field_rule workflow_VersioningOverride_OneTimeOverride_fields[2] = {
+    [1] = {.name = "target_deployment_version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+};
+static const raftoral_message_type workflow_VersioningOverride_OneTimeOverride = {"temporal.api.workflow.v1.VersioningOverride.OneTimeOverride", workflow_VersioningOverride_OneTimeOverride_fields, 2};
+
+static const raftoral_field_rule workflow_VersioningOverride_PinnedOverride_fields[3] = {
+    [1] = {.name = "behavior", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+};
+static const raftoral_message_type workflow_VersioningOverride_PinnedOverride = {"temporal.api.workflow.v1.VersioningOverride.PinnedOverride", workflow_VersioningOverride_PinnedOverride_fields, 3};
+
+static const raftoral_field_rule workflow_WorkflowExecutionOptions_fields[4] = {
+    [1] = {.name = "versioning_override", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride},
+    [2] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
+    [3] = {.name = "time_skipping_config", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time skipping"},
+};
+static const raftoral_message_type workflow_WorkflowExecutionOptions = {"temporal.api.workflow.v1.WorkflowExecutionOptions", workflow_WorkflowExecutionOptions_fields, 4};
 
 static const raftoral_field_rule workflowservice_CountActivityExecutionsRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1600,6 +1676,23 @@ static const raftoral_field_rule workflowservice_CreateScheduleRequest_fields[9]
 };
 static const raftoral_message_type workflowservice_CreateScheduleRequest = {"temporal.api.workflowservice.v1.CreateScheduleRequest", workflowservice_CreateScheduleRequest_fields, 9};
 
+static const raftoral_field_rule workflowservice_CreateWorkerDeploymentRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_CreateWorkerDeploymentRequest = {"temporal.api.workflowservice.v1.CreateWorkerDeploymentRequest", workflowservice_CreateWorkerDeploymentRequest_fields, 6};
+
+static const raftoral_field_rule workflowservice_CreateWorkerDeploymentVersionRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+    [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "compute_config", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "compute configurations of worker deployments"},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_CreateWorkerDeploymentVersionRequest = {"temporal.api.workflowservice.v1.CreateWorkerDeploymentVersionRequest", workflowservice_CreateWorkerDeploymentVersionRequest_fields, 6};
+
 static const raftoral_field_rule workflowservice_DeleteActivityExecutionRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "activity_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1613,6 +1706,22 @@ static const raftoral_field_rule workflowservice_DeleteScheduleRequest_fields[4]
     [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_DeleteScheduleRequest = {"temporal.api.workflowservice.v1.DeleteScheduleRequest", workflowservice_DeleteScheduleRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_DeleteWorkerDeploymentRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DeleteWorkerDeploymentRequest = {"temporal.api.workflowservice.v1.DeleteWorkerDeploymentRequest", workflowservice_DeleteWorkerDeploymentRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_DeleteWorkerDeploymentVersionRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "skip_drainage", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "deployment_version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+};
+static const raftoral_message_type workflowservice_DeleteWorkerDeploymentVersionRequest = {"temporal.api.workflowservice.v1.DeleteWorkerDeploymentVersionRequest", workflowservice_DeleteWorkerDeploymentVersionRequest_fields, 6};
 
 static const raftoral_field_rule workflowservice_DeleteWorkflowExecutionRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1671,6 +1780,20 @@ static const raftoral_field_rule workflowservice_DescribeTaskQueueRequest_fields
     [11] = {.name = "report_config", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest = {"temporal.api.workflowservice.v1.DescribeTaskQueueRequest", workflowservice_DescribeTaskQueueRequest_fields, 12};
+
+static const raftoral_field_rule workflowservice_DescribeWorkerDeploymentRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DescribeWorkerDeploymentRequest = {"temporal.api.workflowservice.v1.DescribeWorkerDeploymentRequest", workflowservice_DescribeWorkerDeploymentRequest_fields, 3};
+
+static const raftoral_field_rule workflowservice_DescribeWorkerDeploymentVersionRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "deployment_version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+    [4] = {.name = "report_task_queue_stats", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_DescribeWorkerDeploymentVersionRequest = {"temporal.api.workflowservice.v1.DescribeWorkerDeploymentVersionRequest", workflowservice_DescribeWorkerDeploymentVersionRequest_fields, 5};
 
 static const raftoral_field_rule workflowservice_DescribeWorkerRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1795,6 +1918,13 @@ static const raftoral_field_rule workflowservice_ListTaskQueuePartitionsRequest_
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
 };
 static const raftoral_message_type workflowservice_ListTaskQueuePartitionsRequest = {"temporal.api.workflowservice.v1.ListTaskQueuePartitionsRequest", workflowservice_ListTaskQueuePartitionsRequest_fields, 3};
+
+static const raftoral_field_rule workflowservice_ListWorkerDeploymentsRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListWorkerDeploymentsRequest = {"temporal.api.workflowservice.v1.ListWorkerDeploymentsRequest", workflowservice_ListWorkerDeploymentsRequest_fields, 4};
 
 static const raftoral_field_rule workflowservice_ListWorkersRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2042,7 +2172,7 @@ static const raftoral_field_rule workflowservice_ResetWorkflowExecutionRequest_f
     [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [6] = {.name = "reset_reapply_type", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [7] = {.name = "reset_reapply_exclude_types", .form = RAFTORAL_FORM_VARINTS, .limit = UINT32_MAX, .is_repeated = true},
-    [8] = {.name = "post_reset_operations", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "operations after a reset"},
+    [8] = {.name = "post_reset_operations", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_PostResetOperation, .is_repeated = true, .count_max = 10},
     [9] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_ResetWorkflowExecutionRequest = {"temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest", workflowservice_ResetWorkflowExecutionRequest_fields, 10};
@@ -2213,6 +2343,41 @@ static const raftoral_field_rule workflowservice_ScanWorkflowExecutionsRequest_f
 };
 static const raftoral_message_type workflowservice_ScanWorkflowExecutionsRequest = {"temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest", workflowservice_ScanWorkflowExecutionsRequest_fields, 5};
 
+static const raftoral_field_rule workflowservice_SetWorkerDeploymentCurrentVersionRequest_fields[10] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "conflict_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [5] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "ignore_missing_task_queues", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [7] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [9] = {.name = "allow_no_pollers", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_SetWorkerDeploymentCurrentVersionRequest = {"temporal.api.workflowservice.v1.SetWorkerDeploymentCurrentVersionRequest", workflowservice_SetWorkerDeploymentCurrentVersionRequest_fields, 10};
+
+static const raftoral_field_rule workflowservice_SetWorkerDeploymentManagerRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "manager_identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "self", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "conflict_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [6] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_SetWorkerDeploymentManagerRequest = {"temporal.api.workflowservice.v1.SetWorkerDeploymentManagerRequest", workflowservice_SetWorkerDeploymentManagerRequest_fields, 7};
+
+static const raftoral_field_rule workflowservice_SetWorkerDeploymentRampingVersionRequest_fields[11] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "deployment_name", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "percentage", .form = RAFTORAL_FORM_FIXED32, .limit = UINT32_MAX},
+    [5] = {.name = "conflict_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [6] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "ignore_missing_task_queues", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [8] = {.name = "build_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [10] = {.name = "allow_no_pollers", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_SetWorkerDeploymentRampingVersionRequest = {"temporal.api.workflowservice.v1.SetWorkerDeploymentRampingVersionRequest", workflowservice_SetWorkerDeploymentRampingVersionRequest_fields, 11};
+
 static const raftoral_field_rule workflowservice_ShutdownWorkerRequest_fields[9] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "sticky_task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2249,7 +2414,7 @@ static const raftoral_field_rule workflowservice_SignalWithStartWorkflowExecutio
     [22] = {.name = "workflow_id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [23] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
     [24] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
-    [25] = {.name = "versioning_override", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "worker versioning"},
+    [25] = {.name = "versioning_override", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride},
     [26] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
     [27] = {.name = "time_skipping_config", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "time skipping"},
 };
@@ -2308,7 +2473,7 @@ static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fiel
     [12] = {.name = "cancellation_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationCancellation},
     [13] = {.name = "deletion_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationDeletion},
     [14] = {.name = "reset_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationReset},
-    [15] = {.name = "update_workflow_options_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
+    [15] = {.name = "update_workflow_options_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUpdateWorkflowExecutionOptions},
     [16] = {.name = "unpause_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUnpauseActivities},
     [17] = {.name = "reset_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationResetActivities},
     [18] = {.name = "update_activity_options_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationUpdateActivityOptions},
@@ -2316,9 +2481,9 @@ static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fiel
     [20] = {.name = "terminate_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationTerminateActivities},
     [21] = {.name = "delete_activities_operation", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &batch_BatchOperationDeleteActivities},
     [22] = {.name = "target_executions", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Execution, .is_repeated = true},
-    [23] = {.name = "cancel_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
-    [24] = {.name = "terminate_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
-    [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for the options of workflows, or for Nexus"},
+    [23] = {.name = "cancel_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for Nexus"},
+    [24] = {.name = "terminate_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for Nexus"},
+    [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for Nexus"},
 };
 static const raftoral_message_type workflowservice_StartBatchOperationRequest = {"temporal.api.workflowservice.v1.StartBatchOperationRequest", workflowservice_StartBatchOperationRequest_fields, 26};
 
@@ -2347,7 +2512,7 @@ static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_f
     [22] = {.name = "workflow_id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
     [23] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
     [24] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
-    [25] = {.name = "versioning_override", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "worker versioning"},
+    [25] = {.name = "versioning_override", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_VersioningOverride},
     [26] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_OnConflictOptions},
     [27] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
     [28] = {.name = "eager_worker_deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
@@ -2510,6 +2675,31 @@ static const raftoral_field_rule workflowservice_UpdateTaskQueueConfigRequest_Se
 };
 static const raftoral_message_type workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry = {"temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.SetFairnessWeightOverridesEntry", workflowservice_UpdateTaskQueueConfigRequest_SetFairnessWeightOverridesEntry_fields, 3};
 
+static const raftoral_field_rule workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "version", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "upsert_entries", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_UpsertEntriesEntry, .is_repeated = true},
+    [4] = {.name = "remove_entries", .form = RAFTORAL_FORM_TEXT, .limit = 1000, .is_repeated = true},
+    [5] = {.name = "deployment_version", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentVersion},
+    [6] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_UpdateWorkerDeploymentVersionMetadataRequest = {"temporal.api.workflowservice.v1.UpdateWorkerDeploymentVersionMetadataRequest", workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_fields, 7};
+
+static const raftoral_field_rule workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_UpsertEntriesEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload},
+};
+static const raftoral_message_type workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_UpsertEntriesEntry = {"temporal.api.workflowservice.v1.UpdateWorkerDeploymentVersionMetadataRequest.UpsertEntriesEntry", workflowservice_UpdateWorkerDeploymentVersionMetadataRequest_UpsertEntriesEntry_fields, 3};
+
+static const raftoral_field_rule workflowservice_UpdateWorkflowExecutionOptionsRequest_fields[6] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "workflow_execution", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution},
+    [3] = {.name = "workflow_execution_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflow_WorkflowExecutionOptions},
+    [4] = {.name = "update_mask", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &google_protobuf_FieldMask},
+    [5] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_UpdateWorkflowExecutionOptionsRequest = {"temporal.api.workflowservice.v1.UpdateWorkflowExecutionOptionsRequest", workflowservice_UpdateWorkflowExecutionOptionsRequest_fields, 6};
+
 static const raftoral_field_rule workflowservice_UpdateWorkflowExecutionRequest_fields[6] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "workflow_execution", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkflowExecution},
@@ -2549,53 +2739,53 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkers", &workflowservice_CountWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions", &workflowservice_CountWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule", &workflowservice_CreateScheduleRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeployment", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeployment", &workflowservice_CreateWorkerDeploymentRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", &workflowservice_CreateWorkerDeploymentVersionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", &workflowservice_DeleteActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", &workflowservice_DeleteScheduleRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", &workflowservice_DeleteWorkerDeploymentRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", &workflowservice_DeleteWorkerDeploymentVersionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowExecution", &workflowservice_DeleteWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeprecateNamespace", &workflowservice_DeprecateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeActivityExecution", &workflowservice_DescribeActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", &workflowservice_DescribeBatchOperationRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule", &workflowservice_DescribeScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue", &workflowservice_DescribeTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorker", &workflowservice_DescribeWorkerRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeployment", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeploymentVersion", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeployment", &workflowservice_DescribeWorkerDeploymentRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeploymentVersion", &workflowservice_DescribeWorkerDeploymentVersionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkflowExecution", &workflowservice_DescribeWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ExecuteMultiOperation", &workflowservice_ExecuteMultiOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/FetchWorkerConfig", NULL, "remote configuration of workers"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetClusterInfo", &workflowservice_GetClusterInfoRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetCurrentDeployment", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetDeploymentReachability", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetCurrentDeployment", NULL, "versioning by build ids"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetDeploymentReachability", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes", &workflowservice_GetSearchAttributesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo", &workflowservice_GetSystemInfoRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerBuildIdCompatibility", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerTaskReachability", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerVersioningRules", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerBuildIdCompatibility", NULL, "versioning by build ids"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerTaskReachability", NULL, "versioning by build ids"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkerVersioningRules", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistory", &workflowservice_GetWorkflowExecutionHistoryRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistoryReverse", &workflowservice_GetWorkflowExecutionHistoryReverseRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", &workflowservice_ListActivityExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "archival"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", &workflowservice_ListBatchOperationsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", &workflowservice_ListScheduleMatchingTimesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", &workflowservice_ListSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListTaskQueuePartitions", &workflowservice_ListTaskQueuePartitionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkerDeployments", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkerDeployments", &workflowservice_ListWorkerDeploymentsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkers", &workflowservice_ListWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowExecutions", &workflowservice_ListWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListWorkflowRules", NULL, "workflow rules"},
@@ -2634,10 +2824,10 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskCompleted", &workflowservice_RespondWorkflowTaskCompletedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RespondWorkflowTaskFailed", &workflowservice_RespondWorkflowTaskFailedRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions", &workflowservice_ScanWorkflowExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/SetCurrentDeployment", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentCurrentVersion", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentManager", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentRampingVersion", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/SetCurrentDeployment", NULL, "versioning by build ids"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentCurrentVersion", &workflowservice_SetWorkerDeploymentCurrentVersionRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentManager", &workflowservice_SetWorkerDeploymentManagerRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentRampingVersion", &workflowservice_SetWorkerDeploymentRampingVersionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ShutdownWorker", &workflowservice_ShutdownWorkerRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWithStartWorkflowExecution", &workflowservice_SignalWithStartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", &workflowservice_SignalWorkflowExecutionRequest, NULL},
@@ -2658,14 +2848,14 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateNamespace", &workflowservice_UpdateNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule", &workflowservice_UpdateScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateTaskQueueConfig", &workflowservice_UpdateTaskQueueConfigRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerBuildIdCompatibility", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerBuildIdCompatibility", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerConfig", NULL, "remote configuration of workers"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionComputeConfig", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionMetadata", NULL, "worker versioning"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerVersioningRules", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionComputeConfig", NULL, "compute configurations of worker deployments"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionMetadata", &workflowservice_UpdateWorkerDeploymentVersionMetadataRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerVersioningRules", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecution", &workflowservice_UpdateWorkflowExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecutionOptions", NULL, "changes to the options of a running workflow"},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ValidateWorkerDeploymentVersionComputeConfig", NULL, "worker versioning"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecutionOptions", &workflowservice_UpdateWorkflowExecutionOptionsRequest, NULL},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ValidateWorkerDeploymentVersionComputeConfig", NULL, "compute configurations of worker deployments"},
 };
 
 const raftoral_public_call *raftoral_public_calls(size_t *count) {

@@ -982,7 +982,7 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__sticky_execution_
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__sticky_execution_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info__field_descriptors[4] =
 {
   {
     "last_access_time",
@@ -1020,16 +1020,30 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deployment_options",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__PollerInfo, deployment_options),
+    &temporal__api__deployment__v1__worker_deployment_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__taskqueue__v1__poller_info__field_indices_by_name[] = {
+  3,   /* field[3] = deployment_options */
   1,   /* field[1] = identity */
   0,   /* field[0] = last_access_time */
   2,   /* field[2] = rate_per_second */
 };
-static const ProtobufCIntRange temporal__api__taskqueue__v1__poller_info__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__taskqueue__v1__poller_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 5, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__descriptor =
 {
@@ -1039,10 +1053,10 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__desc
   "Temporal__Api__Taskqueue__V1__PollerInfo",
   "temporal.api.taskqueue.v1",
   sizeof(Temporal__Api__Taskqueue__V1__PollerInfo),
-  3,
+  4,
   temporal__api__taskqueue__v1__poller_info__field_descriptors,
   temporal__api__taskqueue__v1__poller_info__field_indices_by_name,
-  1,  temporal__api__taskqueue__v1__poller_info__number_ranges,
+  2,  temporal__api__taskqueue__v1__poller_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__poller_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1481,7 +1495,7 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_id_block__de
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_id_block__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors[6] =
 {
   {
     "current_version",
@@ -1492,6 +1506,30 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_v
     offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, current_version),
     NULL,
     &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ramping_version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, ramping_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ramping_version_percentage",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FLOAT,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, ramping_version_percentage),
+    NULL,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
@@ -1507,16 +1545,45 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_v
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "current_deployment_version",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, current_deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ramping_deployment_version",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo, ramping_deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name[] = {
+  4,   /* field[4] = current_deployment_version */
   0,   /* field[0] = current_version */
-  1,   /* field[1] = update_time */
+  5,   /* field[5] = ramping_deployment_version */
+  1,   /* field[1] = ramping_version */
+  2,   /* field[2] = ramping_version_percentage */
+  3,   /* field[3] = update_time */
 };
-static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 4, 1 },
-  { 0, 2 }
+  { 7, 4 },
+  { 9, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor =
 {
@@ -1526,10 +1593,10 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_versio
   "Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo",
   "temporal.api.taskqueue.v1",
   sizeof(Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo),
-  2,
+  6,
   temporal__api__taskqueue__v1__task_queue_versioning_info__field_descriptors,
   temporal__api__taskqueue__v1__task_queue_versioning_info__field_indices_by_name,
-  2,  temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges,
+  3,  temporal__api__taskqueue__v1__task_queue_versioning_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__task_queue_versioning_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -148,6 +148,255 @@ void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_pause_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__workflow__v1__versioning_override__pinned_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride         *message)
+{
+  static const Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride init_value = TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__versioning_override__one_time_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride         *message)
+{
+  static const Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride init_value = TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__ONE_TIME_OVERRIDE__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__versioning_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride         *message)
+{
+  static const Temporal__Api__Workflow__V1__VersioningOverride init_value = TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__versioning_override__get_packed_size
+                     (const Temporal__Api__Workflow__V1__VersioningOverride *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__versioning_override__pack
+                     (const Temporal__Api__Workflow__V1__VersioningOverride *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__versioning_override__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__VersioningOverride *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__VersioningOverride *
+       temporal__api__workflow__v1__versioning_override__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__VersioningOverride *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__versioning_override__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__versioning_override__free_unpacked
+                     (Temporal__Api__Workflow__V1__VersioningOverride *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__versioning_override__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__workflow_execution_versioning_info__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo         *message)
+{
+  static const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_VERSIONING_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *
+       temporal__api__workflow__v1__workflow_execution_versioning_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__workflow_execution_versioning_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__deployment_version_transition__init
+                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition         *message)
+{
+  static const Temporal__Api__Workflow__V1__DeploymentVersionTransition init_value = TEMPORAL__API__WORKFLOW__V1__DEPLOYMENT_VERSION_TRANSITION__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__deployment_version_transition__get_packed_size
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__deployment_version_transition__pack
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__deployment_version_transition__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__DeploymentVersionTransition *
+       temporal__api__workflow__v1__deployment_version_transition__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__DeploymentVersionTransition *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__deployment_version_transition__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__deployment_version_transition__free_unpacked
+                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__deployment_version_transition__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__workflow_execution_options__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions         *message)
+{
+  static const Temporal__Api__Workflow__V1__WorkflowExecutionOptions init_value = TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_OPTIONS__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__workflow_execution_options__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__workflow_execution_options__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__workflow_execution_options__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__WorkflowExecutionOptions *
+       temporal__api__workflow__v1__workflow_execution_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__workflow_execution_options__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__workflow_execution_options__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__workflow_execution_options__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__workflow__v1__post_reset_operation__signal_workflow__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow         *message)
+{
+  static const Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow init_value = TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__SIGNAL_WORKFLOW__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__post_reset_operation__update_workflow_options__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions         *message)
+{
+  static const Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions init_value = TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__UPDATE_WORKFLOW_OPTIONS__INIT;
+  *message = init_value;
+}
+void   temporal__api__workflow__v1__post_reset_operation__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation         *message)
+{
+  static const Temporal__Api__Workflow__V1__PostResetOperation init_value = TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__INIT;
+  *message = init_value;
+}
+size_t temporal__api__workflow__v1__post_reset_operation__get_packed_size
+                     (const Temporal__Api__Workflow__V1__PostResetOperation *message)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__workflow__v1__post_reset_operation__pack
+                     (const Temporal__Api__Workflow__V1__PostResetOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__workflow__v1__post_reset_operation__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__PostResetOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Workflow__V1__PostResetOperation *
+       temporal__api__workflow__v1__post_reset_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Workflow__V1__PostResetOperation *)
+     protobuf_c_message_unpack (&temporal__api__workflow__v1__post_reset_operation__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__workflow__v1__post_reset_operation__free_unpacked
+                     (Temporal__Api__Workflow__V1__PostResetOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__workflow__v1__post_reset_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__workflow__v1__workflow_execution_config__init
                      (Temporal__Api__Workflow__V1__WorkflowExecutionConfig         *message)
 {
@@ -718,7 +967,7 @@ void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[20] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[22] =
 {
   {
     "execution",
@@ -949,6 +1198,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_info",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, versioning_info),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker_deployment_name",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, worker_deployment_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     24,
     PROTOBUF_C_LABEL_NONE,
@@ -974,7 +1247,7 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_info__fiel
   15,   /* field[15] = most_recent_worker_version_stamp */
   7,   /* field[7] = parent_execution */
   6,   /* field[6] = parent_namespace_id */
-  19,   /* field[19] = priority */
+  21,   /* field[21] = priority */
   17,   /* field[17] = root_execution */
   10,   /* field[10] = search_attributes */
   2,   /* field[2] = start_time */
@@ -982,13 +1255,14 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_info__fiel
   4,   /* field[4] = status */
   12,   /* field[12] = task_queue */
   1,   /* field[1] = type */
+  19,   /* field[19] = versioning_info */
+  20,   /* field[20] = worker_deployment_name */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 21, 18 },
-  { 24, 19 },
-  { 0, 20 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor =
 {
@@ -998,10 +1272,10 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo),
-  20,
+  22,
   temporal__api__workflow__v1__workflow_execution_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name,
-  3,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
+  2,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1249,6 +1523,614 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   temporal__api__workflow__v1__workflow_execution_pause_info__field_indices_by_name,
   1,  temporal__api__workflow__v1__workflow_execution_pause_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_pause_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__versioning_override__pinned_override__field_descriptors[2] =
+{
+  {
+    "behavior",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride, behavior),
+    &temporal__api__workflow__v1__versioning_override__pinned_override_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride, version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__versioning_override__pinned_override__field_indices_by_name[] = {
+  0,   /* field[0] = behavior */
+  1,   /* field[1] = version */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__versioning_override__pinned_override__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__pinned_override__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.VersioningOverride.PinnedOverride",
+  "PinnedOverride",
+  "Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride),
+  2,
+  temporal__api__workflow__v1__versioning_override__pinned_override__field_descriptors,
+  temporal__api__workflow__v1__versioning_override__pinned_override__field_indices_by_name,
+  1,  temporal__api__workflow__v1__versioning_override__pinned_override__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__versioning_override__pinned_override__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__versioning_override__one_time_override__field_descriptors[1] =
+{
+  {
+    "target_deployment_version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride, target_deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__versioning_override__one_time_override__field_indices_by_name[] = {
+  0,   /* field[0] = target_deployment_version */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__versioning_override__one_time_override__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__one_time_override__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.VersioningOverride.OneTimeOverride",
+  "OneTimeOverride",
+  "Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride),
+  1,
+  temporal__api__workflow__v1__versioning_override__one_time_override__field_descriptors,
+  temporal__api__workflow__v1__versioning_override__one_time_override__field_indices_by_name,
+  1,  temporal__api__workflow__v1__versioning_override__one_time_override__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__versioning_override__one_time_override__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue temporal__api__workflow__v1__versioning_override__pinned_override_behavior__enum_values_by_number[2] =
+{
+  { "PINNED_OVERRIDE_BEHAVIOR_UNSPECIFIED", "TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR__PINNED_OVERRIDE_BEHAVIOR_UNSPECIFIED", 0 },
+  { "PINNED_OVERRIDE_BEHAVIOR_PINNED", "TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR__PINNED_OVERRIDE_BEHAVIOR_PINNED", 1 },
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__versioning_override__pinned_override_behavior__value_ranges[] = {
+{0, 0},{0, 2}
+};
+static const ProtobufCEnumValueIndex temporal__api__workflow__v1__versioning_override__pinned_override_behavior__enum_values_by_name[2] =
+{
+  { "PINNED_OVERRIDE_BEHAVIOR_PINNED", 1 },
+  { "PINNED_OVERRIDE_BEHAVIOR_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__workflow__v1__versioning_override__pinned_override_behavior__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.VersioningOverride.PinnedOverrideBehavior",
+  "PinnedOverrideBehavior",
+  "Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverrideBehavior",
+  "temporal.api.workflow.v1",
+  2,
+  temporal__api__workflow__v1__versioning_override__pinned_override_behavior__enum_values_by_number,
+  2,
+  temporal__api__workflow__v1__versioning_override__pinned_override_behavior__enum_values_by_name,
+  1,
+  temporal__api__workflow__v1__versioning_override__pinned_override_behavior__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__versioning_override__field_descriptors[6] =
+{
+  {
+    "behavior",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, behavior),
+    &temporal__api__enums__v1__versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, deployment),
+    &temporal__api__deployment__v1__deployment__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pinned",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, override_case),
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, pinned),
+    &temporal__api__workflow__v1__versioning_override__pinned_override__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "auto_upgrade",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, override_case),
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, auto_upgrade),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "one_time",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, override_case),
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, one_time),
+    &temporal__api__workflow__v1__versioning_override__one_time_override__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pinned_version",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__VersioningOverride, pinned_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__versioning_override__field_indices_by_name[] = {
+  3,   /* field[3] = auto_upgrade */
+  0,   /* field[0] = behavior */
+  1,   /* field[1] = deployment */
+  4,   /* field[4] = one_time */
+  2,   /* field[2] = pinned */
+  5,   /* field[5] = pinned_version */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__versioning_override__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 9, 5 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.VersioningOverride",
+  "VersioningOverride",
+  "Temporal__Api__Workflow__V1__VersioningOverride",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__VersioningOverride),
+  6,
+  temporal__api__workflow__v1__versioning_override__field_descriptors,
+  temporal__api__workflow__v1__versioning_override__field_indices_by_name,
+  2,  temporal__api__workflow__v1__versioning_override__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__versioning_override__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_versioning_info__field_descriptors[6] =
+{
+  {
+    "behavior",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, behavior),
+    &temporal__api__enums__v1__versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "versioning_override",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, versioning_override),
+    &temporal__api__workflow__v1__versioning_override__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "version_transition",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, version_transition),
+    &temporal__api__workflow__v1__deployment_version_transition__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_version",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "continue_as_new_initial_versioning_behavior",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo, continue_as_new_initial_versioning_behavior),
+    &temporal__api__enums__v1__continue_as_new_versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__workflow_execution_versioning_info__field_indices_by_name[] = {
+  0,   /* field[0] = behavior */
+  5,   /* field[5] = continue_as_new_initial_versioning_behavior */
+  4,   /* field[4] = deployment_version */
+  2,   /* field[2] = version */
+  3,   /* field[3] = version_transition */
+  1,   /* field[1] = versioning_override */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_versioning_info__number_ranges[4 + 1] =
+{
+  { 1, 0 },
+  { 3, 1 },
+  { 5, 2 },
+  { 9, 5 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.WorkflowExecutionVersioningInfo",
+  "WorkflowExecutionVersioningInfo",
+  "Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo),
+  6,
+  temporal__api__workflow__v1__workflow_execution_versioning_info__field_descriptors,
+  temporal__api__workflow__v1__workflow_execution_versioning_info__field_indices_by_name,
+  4,  temporal__api__workflow__v1__workflow_execution_versioning_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_versioning_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__deployment_version_transition__field_descriptors[2] =
+{
+  {
+    "version",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__DeploymentVersionTransition, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_version",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__DeploymentVersionTransition, deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__deployment_version_transition__field_indices_by_name[] = {
+  1,   /* field[1] = deployment_version */
+  0,   /* field[0] = version */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__deployment_version_transition__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__deployment_version_transition__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.DeploymentVersionTransition",
+  "DeploymentVersionTransition",
+  "Temporal__Api__Workflow__V1__DeploymentVersionTransition",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__DeploymentVersionTransition),
+  2,
+  temporal__api__workflow__v1__deployment_version_transition__field_descriptors,
+  temporal__api__workflow__v1__deployment_version_transition__field_indices_by_name,
+  1,  temporal__api__workflow__v1__deployment_version_transition__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__deployment_version_transition__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_options__field_descriptors[2] =
+{
+  {
+    "versioning_override",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionOptions, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "priority",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionOptions, priority),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__workflow_execution_options__field_indices_by_name[] = {
+  1,   /* field[1] = priority */
+  0,   /* field[0] = versioning_override */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_options__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.WorkflowExecutionOptions",
+  "WorkflowExecutionOptions",
+  "Temporal__Api__Workflow__V1__WorkflowExecutionOptions",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionOptions),
+  2,
+  temporal__api__workflow__v1__workflow_execution_options__field_descriptors,
+  temporal__api__workflow__v1__workflow_execution_options__field_indices_by_name,
+  1,  temporal__api__workflow__v1__workflow_execution_options__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__workflow_execution_options__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__post_reset_operation__signal_workflow__field_descriptors[4] =
+{
+  {
+    "signal_name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow, signal_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "input",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow, input),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "header",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow, header),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow, n_links),
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__post_reset_operation__signal_workflow__field_indices_by_name[] = {
+  2,   /* field[2] = header */
+  1,   /* field[1] = input */
+  3,   /* field[3] = links */
+  0,   /* field[0] = signal_name */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__post_reset_operation__signal_workflow__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__signal_workflow__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.PostResetOperation.SignalWorkflow",
+  "SignalWorkflow",
+  "Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow),
+  4,
+  temporal__api__workflow__v1__post_reset_operation__signal_workflow__field_descriptors,
+  temporal__api__workflow__v1__post_reset_operation__signal_workflow__field_indices_by_name,
+  1,  temporal__api__workflow__v1__post_reset_operation__signal_workflow__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__post_reset_operation__signal_workflow__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__post_reset_operation__update_workflow_options__field_descriptors[2] =
+{
+  {
+    "workflow_execution_options",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions, workflow_execution_options),
+    &temporal__api__workflow__v1__workflow_execution_options__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_mask",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions, update_mask),
+    &temporal__api__common__v1__field_mask__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__post_reset_operation__update_workflow_options__field_indices_by_name[] = {
+  1,   /* field[1] = update_mask */
+  0,   /* field[0] = workflow_execution_options */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__post_reset_operation__update_workflow_options__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__update_workflow_options__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.PostResetOperation.UpdateWorkflowOptions",
+  "UpdateWorkflowOptions",
+  "Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions),
+  2,
+  temporal__api__workflow__v1__post_reset_operation__update_workflow_options__field_descriptors,
+  temporal__api__workflow__v1__post_reset_operation__update_workflow_options__field_indices_by_name,
+  1,  temporal__api__workflow__v1__post_reset_operation__update_workflow_options__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__post_reset_operation__update_workflow_options__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__post_reset_operation__field_descriptors[2] =
+{
+  {
+    "signal_workflow",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation, variant_case),
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation, signal_workflow),
+    &temporal__api__workflow__v1__post_reset_operation__signal_workflow__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_workflow_options",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation, variant_case),
+    offsetof(Temporal__Api__Workflow__V1__PostResetOperation, update_workflow_options),
+    &temporal__api__workflow__v1__post_reset_operation__update_workflow_options__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__workflow__v1__post_reset_operation__field_indices_by_name[] = {
+  0,   /* field[0] = signal_workflow */
+  1,   /* field[1] = update_workflow_options */
+};
+static const ProtobufCIntRange temporal__api__workflow__v1__post_reset_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.workflow.v1.PostResetOperation",
+  "PostResetOperation",
+  "Temporal__Api__Workflow__V1__PostResetOperation",
+  "temporal.api.workflow.v1",
+  sizeof(Temporal__Api__Workflow__V1__PostResetOperation),
+  2,
+  temporal__api__workflow__v1__post_reset_operation__field_descriptors,
+  temporal__api__workflow__v1__post_reset_operation__field_indices_by_name,
+  1,  temporal__api__workflow__v1__post_reset_operation__number_ranges,
+  (ProtobufCMessageInit) temporal__api__workflow__v1__post_reset_operation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_config__field_descriptors[5] =
@@ -2741,7 +3623,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__reset_point_info__
   (ProtobufCMessageInit) temporal__api__workflow__v1__reset_point_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__new_workflow_execution_info__field_descriptors[15] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__new_workflow_execution_info__field_descriptors[16] =
 {
   {
     "workflow_id",
@@ -2912,6 +3794,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__new_workflow_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_override",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     16,
     PROTOBUF_C_LABEL_NONE,
@@ -2929,11 +3823,12 @@ static const unsigned temporal__api__workflow__v1__new_workflow_execution_info__
   12,   /* field[12] = header */
   3,   /* field[3] = input */
   10,   /* field[10] = memo */
-  14,   /* field[14] = priority */
+  15,   /* field[15] = priority */
   8,   /* field[8] = retry_policy */
   11,   /* field[11] = search_attributes */
   2,   /* field[2] = task_queue */
   13,   /* field[13] = user_metadata */
+  14,   /* field[14] = versioning_override */
   4,   /* field[4] = workflow_execution_timeout */
   0,   /* field[0] = workflow_id */
   7,   /* field[7] = workflow_id_reuse_policy */
@@ -2941,11 +3836,10 @@ static const unsigned temporal__api__workflow__v1__new_workflow_execution_info__
   6,   /* field[6] = workflow_task_timeout */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__workflow__v1__new_workflow_execution_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflow__v1__new_workflow_execution_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 16, 14 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__new_workflow_execution_info__descriptor =
 {
@@ -2955,10 +3849,10 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__new_workflow_execu
   "Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo),
-  15,
+  16,
   temporal__api__workflow__v1__new_workflow_execution_info__field_descriptors,
   temporal__api__workflow__v1__new_workflow_execution_info__field_indices_by_name,
-  2,  temporal__api__workflow__v1__new_workflow_execution_info__number_ranges,
+  1,  temporal__api__workflow__v1__new_workflow_execution_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflow__v1__new_workflow_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

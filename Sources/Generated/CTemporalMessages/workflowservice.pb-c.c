@@ -7176,7 +7176,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__delete_work
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__delete_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[25] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors[27] =
 {
   {
     "namespace",
@@ -7443,6 +7443,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_override",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "on_conflict_options",
     26,
     PROTOBUF_C_LABEL_NONE,
@@ -7467,6 +7479,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "eager_worker_deployment_options",
+    28,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest, eager_worker_deployment_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "propagated_nexus_serialization_context",
     30,
     PROTOBUF_C_LABEL_NONE,
@@ -7482,21 +7506,23 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
 static const unsigned temporal__api__workflowservice__v1__start_workflow_execution_request__field_indices_by_name[] = {
   18,   /* field[18] = completion_callbacks */
   12,   /* field[12] = cron_schedule */
+  25,   /* field[25] = eager_worker_deployment_options */
   15,   /* field[15] = header */
   8,   /* field[8] = identity */
   4,   /* field[4] = input */
   21,   /* field[21] = links */
   13,   /* field[13] = memo */
   0,   /* field[0] = namespace */
-  22,   /* field[22] = on_conflict_options */
-  23,   /* field[23] = priority */
-  24,   /* field[24] = propagated_nexus_serialization_context */
+  23,   /* field[23] = on_conflict_options */
+  24,   /* field[24] = priority */
+  26,   /* field[26] = propagated_nexus_serialization_context */
   16,   /* field[16] = request_eager_execution */
   9,   /* field[9] = request_id */
   11,   /* field[11] = retry_policy */
   14,   /* field[14] = search_attributes */
   3,   /* field[3] = task_queue */
   20,   /* field[20] = user_metadata */
+  22,   /* field[22] = versioning_override */
   5,   /* field[5] = workflow_execution_timeout */
   1,   /* field[1] = workflow_id */
   19,   /* field[19] = workflow_id_conflict_policy */
@@ -7506,13 +7532,12 @@ static const unsigned temporal__api__workflowservice__v1__start_workflow_executi
   7,   /* field[7] = workflow_task_timeout */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges[4 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 20, 17 },
-  { 26, 22 },
-  { 30, 24 },
-  { 0, 25 }
+  { 30, 26 },
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor =
 {
@@ -7522,10 +7547,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workf
   "Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest),
-  25,
+  27,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__start_workflow_execution_request__field_indices_by_name,
-  4,  temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges,
+  3,  temporal__api__workflowservice__v1__start_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7632,7 +7657,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_workf
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors[23] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors[24] =
 {
   {
     "namespace",
@@ -7899,6 +7924,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__signal
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "versioning_override",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest, versioning_override),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     26,
     PROTOBUF_C_LABEL_NONE,
@@ -7919,7 +7956,7 @@ static const unsigned temporal__api__workflowservice__v1__signal_with_start_work
   21,   /* field[21] = links */
   15,   /* field[15] = memo */
   0,   /* field[0] = namespace */
-  22,   /* field[22] = priority */
+  23,   /* field[23] = priority */
   9,   /* field[9] = request_id */
   13,   /* field[13] = retry_policy */
   16,   /* field[16] = search_attributes */
@@ -7927,6 +7964,7 @@ static const unsigned temporal__api__workflowservice__v1__signal_with_start_work
   11,   /* field[11] = signal_name */
   3,   /* field[3] = task_queue */
   20,   /* field[20] = user_metadata */
+  22,   /* field[22] = versioning_override */
   5,   /* field[5] = workflow_execution_timeout */
   1,   /* field[1] = workflow_id */
   19,   /* field[19] = workflow_id_conflict_policy */
@@ -7936,13 +7974,12 @@ static const unsigned temporal__api__workflowservice__v1__signal_with_start_work
   7,   /* field[7] = workflow_task_timeout */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__number_ranges[4 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 15, 13 },
   { 22, 19 },
-  { 26, 22 },
-  { 0, 23 }
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor =
 {
@@ -7952,10 +7989,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with
   "Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequest),
-  23,
+  24,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__field_indices_by_name,
-  4,  temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__number_ranges,
+  3,  temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8334,7 +8371,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[6] =
 {
   {
     "namespace",
@@ -8373,6 +8410,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "worker_version_capabilities",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest, worker_version_capabilities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_options",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest, deployment_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_instance_key",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -8386,16 +8447,19 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
   },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name[] = {
+  4,   /* field[4] = deployment_options */
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   1,   /* field[1] = task_queue */
-  3,   /* field[3] = worker_instance_key */
+  5,   /* field[5] = worker_instance_key */
+  3,   /* field[3] = worker_version_capabilities */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 8, 3 },
-  { 0, 4 }
+  { 5, 3 },
+  { 8, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor =
 {
@@ -8405,10 +8469,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   "Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest),
-  4,
+  6,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
+  3,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8772,7 +8836,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[14] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[15] =
 {
   {
     "task_token",
@@ -8942,6 +9006,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "versioning_behavior",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest, versioning_behavior),
+    &temporal__api__enums__v1__versioning_behavior__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name[] = {
   6,   /* field[6] = binary_checksum */
@@ -8957,12 +9033,14 @@ static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_
   11,   /* field[11] = sdk_metadata */
   3,   /* field[3] = sticky_attributes */
   0,   /* field[0] = task_token */
+  14,   /* field[14] = versioning_behavior */
   9,   /* field[9] = worker_version_stamp */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 16, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor =
 {
@@ -8972,10 +9050,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   "Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest),
-  14,
+  15,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name,
-  1,  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9178,7 +9256,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_failed_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -9229,6 +9307,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "worker_version_capabilities",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest, worker_version_capabilities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_options",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest, deployment_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_instance_key",
     8,
     PROTOBUF_C_LABEL_NONE,
@@ -9242,17 +9344,19 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
   },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_indices_by_name[] = {
+  5,   /* field[5] = deployment_options */
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   1,   /* field[1] = task_queue */
   3,   /* field[3] = task_queue_metadata */
-  4,   /* field[4] = worker_instance_key */
+  6,   /* field[6] = worker_instance_key */
+  4,   /* field[4] = worker_version_capabilities */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 8, 4 },
-  { 0, 5 }
+  { 8, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor =
 {
@@ -9262,7 +9366,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest),
-  5,
+  7,
   temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_task_queue_request__field_indices_by_name,
   2,  temporal__api__workflowservice__v1__poll_activity_task_queue_request__number_ranges,
@@ -13026,7 +13130,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_wo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -13065,6 +13169,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_n
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "worker_version_capabilities",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, worker_version_capabilities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deployment_options",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest, deployment_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "worker_heartbeat",
     7,
     PROTOBUF_C_LABEL_REPEATED,
@@ -13090,17 +13218,19 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_n
   },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_indices_by_name[] = {
+  4,   /* field[4] = deployment_options */
   1,   /* field[1] = identity */
   0,   /* field[0] = namespace */
   2,   /* field[2] = task_queue */
-  3,   /* field[3] = worker_heartbeat */
-  4,   /* field[4] = worker_instance_key */
+  5,   /* field[5] = worker_heartbeat */
+  6,   /* field[6] = worker_instance_key */
+  3,   /* field[3] = worker_version_capabilities */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_nexus_task_queue_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 7, 3 },
-  { 0, 5 }
+  { 6, 4 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor =
 {
@@ -13110,7 +13240,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_
   "Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest),
-  5,
+  7,
   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_nexus_task_queue_request__field_indices_by_name,
   2,  temporal__api__workflowservice__v1__poll_nexus_task_queue_request__number_ranges,
@@ -14755,7 +14885,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_task_q
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_task_queue_partitions_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors[18] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors[19] =
 {
   {
     "namespace",
@@ -14890,6 +15020,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "update_workflow_options_operation",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, operation_case),
+    offsetof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest, update_workflow_options_operation),
+    &temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "unpause_activities_operation",
     16,
     PROTOBUF_C_LABEL_NONE,
@@ -14975,31 +15117,31 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
   },
 };
 static const unsigned temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name[] = {
-  14,   /* field[14] = cancel_activities_operation */
+  15,   /* field[15] = cancel_activities_operation */
   8,   /* field[8] = cancellation_operation */
-  16,   /* field[16] = delete_activities_operation */
+  17,   /* field[17] = delete_activities_operation */
   9,   /* field[9] = deletion_operation */
   4,   /* field[4] = executions */
   2,   /* field[2] = job_id */
   5,   /* field[5] = max_operations_per_second */
   0,   /* field[0] = namespace */
   3,   /* field[3] = reason */
-  12,   /* field[12] = reset_activities_operation */
+  13,   /* field[13] = reset_activities_operation */
   10,   /* field[10] = reset_operation */
   7,   /* field[7] = signal_operation */
-  17,   /* field[17] = target_executions */
-  15,   /* field[15] = terminate_activities_operation */
+  18,   /* field[18] = target_executions */
+  16,   /* field[16] = terminate_activities_operation */
   6,   /* field[6] = termination_operation */
-  11,   /* field[11] = unpause_activities_operation */
-  13,   /* field[13] = update_activity_options_operation */
+  12,   /* field[12] = unpause_activities_operation */
+  14,   /* field[14] = update_activity_options_operation */
+  11,   /* field[11] = update_workflow_options_operation */
   1,   /* field[1] = visibility_query */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 10, 6 },
-  { 16, 11 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch_operation_request__descriptor =
 {
@@ -15009,10 +15151,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_batch
   "Temporal__Api__Workflowservice__V1__StartBatchOperationRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartBatchOperationRequest),
-  18,
+  19,
   temporal__api__workflowservice__v1__start_batch_operation_request__field_descriptors,
   temporal__api__workflowservice__v1__start_batch_operation_request__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__start_batch_operation_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_batch_operation_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -15476,7 +15618,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__list_batch_
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__list_batch_operations_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_request__field_descriptors[9] =
 {
   {
     "namespace",
@@ -15563,6 +15705,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "post_reset_operations",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest, n_post_reset_operations),
+    offsetof(Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest, post_reset_operations),
+    &temporal__api__workflow__v1__post_reset_operation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "identity",
     9,
     PROTOBUF_C_LABEL_NONE,
@@ -15576,8 +15730,9 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__reset_
   },
 };
 static const unsigned temporal__api__workflowservice__v1__reset_workflow_execution_request__field_indices_by_name[] = {
-  7,   /* field[7] = identity */
+  8,   /* field[8] = identity */
   0,   /* field[0] = namespace */
+  7,   /* field[7] = post_reset_operations */
   2,   /* field[2] = reason */
   4,   /* field[4] = request_id */
   6,   /* field[6] = reset_reapply_exclude_types */
@@ -15585,11 +15740,10 @@ static const unsigned temporal__api__workflowservice__v1__reset_workflow_executi
   1,   /* field[1] = workflow_execution */
   3,   /* field[3] = workflow_task_finish_event_id */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__reset_workflow_execution_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__reset_workflow_execution_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 9, 7 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor =
 {
@@ -15599,10 +15753,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__reset_workf
   "Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest),
-  8,
+  9,
   temporal__api__workflowservice__v1__reset_workflow_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__reset_workflow_execution_request__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__reset_workflow_execution_request__number_ranges,
+  1,  temporal__api__workflowservice__v1__reset_workflow_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__reset_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -17019,7 +17173,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[82] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[94] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -17091,6 +17245,18 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "UnpauseActivity", &temporal__api__workflowservice__v1__unpause_activity_request__descriptor, &temporal__api__workflowservice__v1__unpause_activity_response__descriptor },
   { "ResetActivity", &temporal__api__workflowservice__v1__reset_activity_request__descriptor, &temporal__api__workflowservice__v1__reset_activity_response__descriptor },
   { "UpdateActivityOptions", &temporal__api__workflowservice__v1__update_activity_options_request__descriptor, &temporal__api__workflowservice__v1__update_activity_options_response__descriptor },
+  { "CreateWorkerDeployment", &temporal__api__workflowservice__v1__create_worker_deployment_request__descriptor, &temporal__api__workflowservice__v1__create_worker_deployment_response__descriptor },
+  { "DescribeWorkerDeployment", &temporal__api__workflowservice__v1__describe_worker_deployment_request__descriptor, &temporal__api__workflowservice__v1__describe_worker_deployment_response__descriptor },
+  { "ListWorkerDeployments", &temporal__api__workflowservice__v1__list_worker_deployments_request__descriptor, &temporal__api__workflowservice__v1__list_worker_deployments_response__descriptor },
+  { "DeleteWorkerDeployment", &temporal__api__workflowservice__v1__delete_worker_deployment_request__descriptor, &temporal__api__workflowservice__v1__delete_worker_deployment_response__descriptor },
+  { "SetWorkerDeploymentCurrentVersion", &temporal__api__workflowservice__v1__set_worker_deployment_current_version_request__descriptor, &temporal__api__workflowservice__v1__set_worker_deployment_current_version_response__descriptor },
+  { "SetWorkerDeploymentRampingVersion", &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_request__descriptor, &temporal__api__workflowservice__v1__set_worker_deployment_ramping_version_response__descriptor },
+  { "SetWorkerDeploymentManager", &temporal__api__workflowservice__v1__set_worker_deployment_manager_request__descriptor, &temporal__api__workflowservice__v1__set_worker_deployment_manager_response__descriptor },
+  { "CreateWorkerDeploymentVersion", &temporal__api__workflowservice__v1__create_worker_deployment_version_request__descriptor, &temporal__api__workflowservice__v1__create_worker_deployment_version_response__descriptor },
+  { "DescribeWorkerDeploymentVersion", &temporal__api__workflowservice__v1__describe_worker_deployment_version_request__descriptor, &temporal__api__workflowservice__v1__describe_worker_deployment_version_response__descriptor },
+  { "DeleteWorkerDeploymentVersion", &temporal__api__workflowservice__v1__delete_worker_deployment_version_request__descriptor, &temporal__api__workflowservice__v1__delete_worker_deployment_version_response__descriptor },
+  { "UpdateWorkerDeploymentVersionMetadata", &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__descriptor, &temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_response__descriptor },
+  { "UpdateWorkflowExecutionOptions", &temporal__api__workflowservice__v1__update_workflow_execution_options_request__descriptor, &temporal__api__workflowservice__v1__update_workflow_execution_options_response__descriptor },
   { "CreateSchedule", &temporal__api__workflowservice__v1__create_schedule_request__descriptor, &temporal__api__workflowservice__v1__create_schedule_response__descriptor },
   { "DescribeSchedule", &temporal__api__workflowservice__v1__describe_schedule_request__descriptor, &temporal__api__workflowservice__v1__describe_schedule_response__descriptor },
   { "UpdateSchedule", &temporal__api__workflowservice__v1__update_schedule_request__descriptor, &temporal__api__workflowservice__v1__update_schedule_response__descriptor },
@@ -17106,20 +17272,26 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
   61,        /* CountActivityExecutions */
-  77,        /* CountSchedules */
+  89,        /* CountSchedules */
   65,        /* CountWorkers */
   30,        /* CountWorkflowExecutions */
-  70,        /* CreateSchedule */
+  82,        /* CreateSchedule */
+  70,        /* CreateWorkerDeployment */
+  77,        /* CreateWorkerDeploymentVersion */
   64,        /* DeleteActivityExecution */
-  75,        /* DeleteSchedule */
-  81,        /* DeleteWorkflowExecution */
-  80,        /* DeprecateNamespace */
+  87,        /* DeleteSchedule */
+  73,        /* DeleteWorkerDeployment */
+  79,        /* DeleteWorkerDeploymentVersion */
+  93,        /* DeleteWorkflowExecution */
+  92,        /* DeprecateNamespace */
   58,        /* DescribeActivityExecution */
   50,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
-  71,        /* DescribeSchedule */
+  83,        /* DescribeSchedule */
   42,        /* DescribeTaskQueue */
   39,        /* DescribeWorker */
+  71,        /* DescribeWorkerDeployment */
+  78,        /* DescribeWorkerDeploymentVersion */
   41,        /* DescribeWorkflowExecution */
   45,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
@@ -17132,12 +17304,13 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   27,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
   26,        /* ListOpenWorkflowExecutions */
-  74,        /* ListScheduleMatchingTimes */
-  76,        /* ListSchedules */
+  86,        /* ListScheduleMatchingTimes */
+  88,        /* ListSchedules */
   47,        /* ListTaskQueuePartitions */
+  72,        /* ListWorkerDeployments */
   38,        /* ListWorkers */
   25,        /* ListWorkflowExecutions */
-  73,        /* PatchSchedule */
+  85,        /* PatchSchedule */
   66,        /* PauseActivity */
   53,        /* PauseActivityExecution */
   23,        /* PauseWorkflowExecution */
@@ -17150,7 +17323,7 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
   37,        /* RecordWorkerHeartbeat */
-  78,        /* RegisterNamespace */
+  90,        /* RegisterNamespace */
   62,        /* RequestCancelActivityExecution */
   20,        /* RequestCancelWorkflowExecution */
   68,        /* ResetActivity */
@@ -17169,6 +17342,9 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
   28,        /* ScanWorkflowExecutions */
+  74,        /* SetWorkerDeploymentCurrentVersion */
+  76,        /* SetWorkerDeploymentManager */
+  75,        /* SetWorkerDeploymentRampingVersion */
   36,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
@@ -17183,10 +17359,12 @@ const unsigned temporal__api__workflowservice__v1__workflow_service__method_indi
   24,        /* UnpauseWorkflowExecution */
   56,        /* UpdateActivityExecutionOptions */
   69,        /* UpdateActivityOptions */
-  79,        /* UpdateNamespace */
-  72,        /* UpdateSchedule */
+  91,        /* UpdateNamespace */
+  84,        /* UpdateSchedule */
   46,        /* UpdateTaskQueueConfig */
-  43         /* UpdateWorkflowExecution */
+  80,        /* UpdateWorkerDeploymentVersionMetadata */
+  43,        /* UpdateWorkflowExecution */
+  81         /* UpdateWorkflowExecutionOptions */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -17195,7 +17373,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  82,
+  94,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -17759,13 +17937,109 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse_Closure closure,
+                                                                                      void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_worker_deployments(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse_Closure closure,
+                                                                                   void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse_Closure closure,
+                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_current_version(ProtobufCService *service,
+                                                                                                 const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *input,
+                                                                                                 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse_Closure closure,
+                                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 74, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_ramping_version(ProtobufCService *service,
+                                                                                                 const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *input,
+                                                                                                 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse_Closure closure,
+                                                                                                 void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 75, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_manager(ProtobufCService *service,
+                                                                                         const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *input,
+                                                                                         Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse_Closure closure,
+                                                                                         void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 76, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment_version(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse_Closure closure,
+                                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 77, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment_version(ProtobufCService *service,
+                                                                                              const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *input,
+                                                                                              Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse_Closure closure,
+                                                                                              void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 78, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment_version(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse_Closure closure,
+                                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 79, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__update_worker_deployment_version_metadata(ProtobufCService *service,
+                                                                                                     const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *input,
+                                                                                                     Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse_Closure closure,
+                                                                                                     void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 80, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution_options(ProtobufCService *service,
+                                                                                             const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *input,
+                                                                                             Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse_Closure closure,
+                                                                                             void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 81, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 82, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
                                                                              const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
@@ -17773,7 +18047,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_schedule(Pro
                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 83, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
@@ -17781,7 +18055,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 84, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
@@ -17789,7 +18063,7 @@ void temporal__api__workflowservice__v1__workflow_service__patch_schedule(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 85, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
@@ -17797,7 +18071,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedule_matchin
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 74, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 86, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
@@ -17805,7 +18079,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 75, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 87, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
@@ -17813,7 +18087,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedules(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 76, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 88, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
@@ -17821,7 +18095,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_schedules(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 77, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 89, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -17829,7 +18103,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 78, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 90, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -17837,7 +18111,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 79, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 91, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -17845,7 +18119,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 80, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 92, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -17853,7 +18127,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 81, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 93, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -30,6 +30,7 @@ package enum AllMessages {
         GetPollersRequest.self,
         GetPollersResponse.self,
         PolledQueue.self,
+        QueueVersions.self,
         GetNodeReportRequest.self,
         GetNodeReportResponse.self,
         PeerMessage.self,

@@ -1169,10 +1169,13 @@ public struct PolledQueue: WireMessage {
     public var namespaceNumber: UInt32
     /// Without what the state store has.
     public var report: QueueReport
+    /// None: no version of a worker deployment has the queue.
+    public var versions: QueueVersions?
 
-    public init(namespaceNumber: UInt32 = 0, report: QueueReport) {
+    public init(namespaceNumber: UInt32 = 0, report: QueueReport, versions: QueueVersions? = nil) {
         self.namespaceNumber = namespaceNumber
         self.report = report
+        self.versions = versions
     }
 }
 
@@ -1192,12 +1195,70 @@ extension PolledQueue: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespaceNumber: raw.pointee.namespace_number,
-            report: try FieldReader.messageOrBlank(raw.pointee.report))
+            report: try FieldReader.messageOrBlank(raw.pointee.report),
+            versions: try FieldReader.message(raw.pointee.versions))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.namespace_number = self.namespaceNumber
         raw.pointee.report = writer.present(self.report)
+        raw.pointee.versions = writer.message(self.versions)
+    }
+}
+
+/// Where the tasks of a queue go. A version is written `deployment.build`; the empty text stands for workers without one.
+public struct QueueVersions: WireMessage {
+    /// The versions that have the queue.
+    public var members: [String]
+    /// The versions that have workers.
+    public var polled: [String]
+    public var current: String
+    public var isRamping: Bool
+    public var ramping: String
+    public var percentage: Double
+
+    public init(members: [String] = [], polled: [String] = [], current: String = "", isRamping: Bool = false, ramping: String = "", percentage: Double = 0) {
+        self.members = members
+        self.polled = polled
+        self.current = current
+        self.isRamping = isRamping
+        self.ramping = ramping
+        self.percentage = percentage
+    }
+}
+
+extension QueueVersions: ProtobufMessage {
+    public typealias Raw = Raftoral__QueueVersions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__queue_versions__init(raw) }
+    public static var protobufName: StaticString { "raftoral.QueueVersions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__queue_versions__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            members: try FieldReader.list(raw.pointee.n_members, raw.pointee.members) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.QueueVersions.members") },
+            polled: try FieldReader.list(raw.pointee.n_polled, raw.pointee.polled) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.QueueVersions.polled") },
+            current: try FieldReader.text(raw.pointee.current, "raftoral.QueueVersions.current"),
+            isRamping: raw.pointee.is_ramping != 0,
+            ramping: try FieldReader.text(raw.pointee.ramping, "raftoral.QueueVersions.ramping"),
+            percentage: raw.pointee.percentage)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.n_members = self.members.count
+        raw.pointee.members = writer.list(self.members) { element in writer.textEvenIfEmpty(element) }
+        raw.pointee.n_polled = self.polled.count
+        raw.pointee.polled = writer.list(self.polled) { element in writer.textEvenIfEmpty(element) }
+        raw.pointee.current = writer.text(self.current)
+        raw.pointee.is_ramping = self.isRamping ? 1 : 0
+        raw.pointee.ramping = writer.text(self.ramping)
+        raw.pointee.percentage = self.percentage
     }
 }
 

@@ -311,12 +311,14 @@ extension Temporal {
         public var resetReapplyType: Temporal.ResetReapplyType
         public var identity: String
         public var options: Temporal.ResetOptions?
+        public var postResetOperations: [Temporal.PostResetOperation]
 
-        public init(resetType: Temporal.ResetType = .unspecified, resetReapplyType: Temporal.ResetReapplyType = .unspecified, identity: String = "", options: Temporal.ResetOptions? = nil) {
+        public init(resetType: Temporal.ResetType = .unspecified, resetReapplyType: Temporal.ResetReapplyType = .unspecified, identity: String = "", options: Temporal.ResetOptions? = nil, postResetOperations: [Temporal.PostResetOperation] = []) {
             self.resetType = resetType
             self.resetReapplyType = resetReapplyType
             self.identity = identity
             self.options = options
+            self.postResetOperations = postResetOperations
         }
     }
 }
@@ -339,7 +341,8 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
             resetType: Temporal.ResetType(rawValue: Int32(truncatingIfNeeded: raw.pointee.reset_type.rawValue)),
             resetReapplyType: Temporal.ResetReapplyType(rawValue: Int32(truncatingIfNeeded: raw.pointee.reset_reapply_type.rawValue)),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationReset.identity"),
-            options: try FieldReader.message(raw.pointee.options))
+            options: try FieldReader.message(raw.pointee.options),
+            postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.batch.v1.BatchOperationReset.post_reset_operations") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -347,6 +350,49 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
         raw.pointee.reset_reapply_type = .init(rawValue: .init(truncatingIfNeeded: self.resetReapplyType.rawValue))
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.options = writer.message(self.options)
+        raw.pointee.n_post_reset_operations = self.postResetOperations.count
+        raw.pointee.post_reset_operations = writer.list(self.postResetOperations) { element in writer.present(element) }
+    }
+}
+
+extension Temporal {
+    public struct BatchOperationUpdateWorkflowExecutionOptions: ComparedByEncoding {
+        public var identity: String
+        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
+        public var updateMask: Temporal.FieldMask?
+
+        public init(identity: String = "", workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateMask: Temporal.FieldMask? = nil) {
+            self.identity = identity
+            self.workflowExecutionOptions = workflowExecutionOptions
+            self.updateMask = updateMask
+        }
+    }
+}
+
+extension Temporal.BatchOperationUpdateWorkflowExecutionOptions: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.batch.v1.BatchOperationUpdateWorkflowExecutionOptions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__batch__v1__batch_operation_update_workflow_execution_options__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationUpdateWorkflowExecutionOptions.identity"),
+            workflowExecutionOptions: try FieldReader.message(raw.pointee.workflow_execution_options),
+            updateMask: try FieldReader.message(raw.pointee.update_mask))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
+        raw.pointee.update_mask = writer.message(self.updateMask)
     }
 }
 

@@ -559,8 +559,9 @@ extension Temporal {
         public var searchAttributes: Temporal.SearchAttributes?
         public var inheritBuildID: Bool
         public var cronSchedule: String
+        public var initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
 
-        public init(workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, backoffStartInterval: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false, cronSchedule: String = "") {
+        public init(workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, backoffStartInterval: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false, cronSchedule: String = "", initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) {
             self.workflowType = workflowType
             self.taskQueue = taskQueue
             self.input = input
@@ -573,6 +574,7 @@ extension Temporal {
             self.searchAttributes = searchAttributes
             self.inheritBuildID = inheritBuildID
             self.cronSchedule = cronSchedule
+            self.initialVersioningBehavior = initialVersioningBehavior
         }
     }
 }
@@ -603,7 +605,8 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
             memo: try FieldReader.message(raw.pointee.memo),
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
             inheritBuildID: raw.pointee.inherit_build_id != 0,
-            cronSchedule: try FieldReader.text(raw.pointee.cron_schedule, "temporal.api.command.v1.ContinueAsNewWorkflowExecutionCommandAttributes.cron_schedule"))
+            cronSchedule: try FieldReader.text(raw.pointee.cron_schedule, "temporal.api.command.v1.ContinueAsNewWorkflowExecutionCommandAttributes.cron_schedule"),
+            initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -619,6 +622,7 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
         raw.pointee.search_attributes = writer.message(self.searchAttributes)
         raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
         raw.pointee.cron_schedule = writer.text(self.cronSchedule)
+        raw.pointee.initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.initialVersioningBehavior.rawValue))
     }
 }
 
@@ -642,8 +646,9 @@ extension Temporal {
         public var searchAttributes: Temporal.SearchAttributes?
         public var inheritBuildID: Bool
         public var priority: [UInt8]
+        public var versioningOverride: [UInt8]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, control: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false, priority: [UInt8] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, control: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, inheritBuildID: Bool = false, priority: [UInt8] = [], versioningOverride: [UInt8] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -662,6 +667,7 @@ extension Temporal {
             self.searchAttributes = searchAttributes
             self.inheritBuildID = inheritBuildID
             self.priority = priority
+            self.versioningOverride = versioningOverride
         }
     }
 }
@@ -698,7 +704,8 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
             memo: try FieldReader.message(raw.pointee.memo),
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
             inheritBuildID: raw.pointee.inherit_build_id != 0,
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -720,6 +727,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
         raw.pointee.search_attributes = writer.message(self.searchAttributes)
         raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
     }
 }
 

@@ -293,6 +293,39 @@ extension Temporal.ActivityType: ProtobufMessage {
 }
 
 extension Temporal {
+    public struct WorkerVersionCapabilities: ComparedByEncoding {
+        public var useVersioning: Bool
+
+        public init(useVersioning: Bool = false) {
+            self.useVersioning = useVersioning
+        }
+    }
+}
+
+extension Temporal.WorkerVersionCapabilities: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Common__V1__WorkerVersionCapabilities
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__common__v1__worker_version_capabilities__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.common.v1.WorkerVersionCapabilities" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__common__v1__worker_version_capabilities__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            useVersioning: raw.pointee.use_versioning != 0)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.use_versioning = self.useVersioning ? 1 : 0
+    }
+}
+
+extension Temporal {
     public struct WorkerVersionStamp: ComparedByEncoding {
         public var buildID: String
         public var useVersioning: Bool

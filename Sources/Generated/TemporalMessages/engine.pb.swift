@@ -138,6 +138,10 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case deleteStandaloneActivity(ExecutionCommand.DeleteStandaloneActivity)
     /// Likewise.
+    case deployment(ExecutionCommand.Deployment)
+    /// Likewise.
+    case runOptions(ExecutionCommand.RunOptions)
+    /// Likewise.
     case configureQueue(ExecutionCommand.ConfigureQueue)
     /// Likewise.
     case admit(ExecutionCommand.Admit)
@@ -215,6 +219,8 @@ extension ExecutionCommand: ProtobufMessage {
         case 71: self = .cancelStandaloneActivity(try FieldReader.present(raw.pointee.cancel_standalone_activity, "raftoral.engine.ExecutionCommand.cancel_standalone_activity"))
         case 72: self = .terminateStandaloneActivity(try FieldReader.present(raw.pointee.terminate_standalone_activity, "raftoral.engine.ExecutionCommand.terminate_standalone_activity"))
         case 73: self = .deleteStandaloneActivity(try FieldReader.present(raw.pointee.delete_standalone_activity, "raftoral.engine.ExecutionCommand.delete_standalone_activity"))
+        case 60: self = .deployment(try FieldReader.present(raw.pointee.deployment, "raftoral.engine.ExecutionCommand.deployment"))
+        case 61: self = .runOptions(try FieldReader.present(raw.pointee.run_options, "raftoral.engine.ExecutionCommand.run_options"))
         case 40: self = .configureQueue(try FieldReader.present(raw.pointee.configure_queue, "raftoral.engine.ExecutionCommand.configure_queue"))
         case 41: self = .admit(try FieldReader.present(raw.pointee.admit, "raftoral.engine.ExecutionCommand.admit"))
         case 42: self = .endCount(try FieldReader.present(raw.pointee.end_count, "raftoral.engine.ExecutionCommand.end_count"))
@@ -369,6 +375,12 @@ extension ExecutionCommand: ProtobufMessage {
         case .deleteStandaloneActivity(let value):
             raw.pointee.command_case.rawValue = 73
             raw.pointee.delete_standalone_activity = writer.present(value)
+        case .deployment(let value):
+            raw.pointee.command_case.rawValue = 60
+            raw.pointee.deployment = writer.present(value)
+        case .runOptions(let value):
+            raw.pointee.command_case.rawValue = 61
+            raw.pointee.run_options = writer.present(value)
         case .configureQueue(let value):
             raw.pointee.command_case.rawValue = 40
             raw.pointee.configure_queue = writer.present(value)
@@ -456,13 +468,16 @@ public struct TaskOffer: ComparedByEncoding {
     public var identity: String
     /// Names the offer.
     public var requestID: String
+    /// Of the worker; empty: it has none.
+    public var version: String
 
-    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "") {
+    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "") {
         self.queue = queue
         self.isForActivities = isForActivities
         self.isFromStickyQueue = isFromStickyQueue
         self.identity = identity
         self.requestID = requestID
+        self.version = version
     }
 }
 
@@ -485,7 +500,8 @@ extension TaskOffer: ProtobufMessage {
             isForActivities: raw.pointee.for_activities != 0,
             isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.TaskOffer.identity"),
-            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.TaskOffer.request_id"))
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.TaskOffer.request_id"),
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -494,6 +510,7 @@ extension TaskOffer: ProtobufMessage {
         raw.pointee.from_sticky_queue = self.isFromStickyQueue ? 1 : 0
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.version = writer.text(self.version)
     }
 }
 
@@ -1011,6 +1028,168 @@ extension ExecutionCommand.EndCount: ProtobufMapped {
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.type = writer.text(self.type)
         raw.pointee.counting_index = self.countingIndex.rawValue
+    }
+}
+
+extension ExecutionCommand {
+    public struct Deployment: Equatable, Sendable {
+        public var action: Action?
+        /// If the deployment is full: versions that may give their place to a new one.
+        public var unpolledBuildIDs: [String]
+
+        public init(action: Action? = nil, unpolledBuildIDs: [String] = []) {
+            self.action = action
+            self.unpolledBuildIDs = unpolledBuildIDs
+        }
+    }
+}
+
+extension ExecutionCommand.Deployment {
+    public enum Action: Equatable, Sendable {
+        case join(JoinVersion)
+        case create(Temporal.CreateWorkerDeploymentRequest)
+        case delete(Temporal.DeleteWorkerDeploymentRequest)
+        case setCurrent(Temporal.SetWorkerDeploymentCurrentVersionRequest)
+        case setRamping(Temporal.SetWorkerDeploymentRampingVersionRequest)
+        case setManager(Temporal.SetWorkerDeploymentManagerRequest)
+        case createVersion(Temporal.CreateWorkerDeploymentVersionRequest)
+        case deleteVersion(Temporal.DeleteWorkerDeploymentVersionRequest)
+        case setMetadata(Temporal.UpdateWorkerDeploymentVersionMetadataRequest)
+    }
+}
+
+extension ExecutionCommand.Deployment: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ChangeDeployment
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__change_deployment__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            action: try Action.load(raw),
+            unpolledBuildIDs: try FieldReader.list(raw.pointee.n_unpolled_build_ids, raw.pointee.unpolled_build_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ChangeDeployment.unpolled_build_ids") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.action?.store(in: raw, writer)
+        raw.pointee.n_unpolled_build_ids = self.unpolledBuildIDs.count
+        raw.pointee.unpolled_build_ids = writer.list(self.unpolledBuildIDs) { element in writer.textEvenIfEmpty(element) }
+    }
+}
+
+extension ExecutionCommand.Deployment.Action {
+    static func load(_ raw: UnsafeMutablePointer<ExecutionCommand.Deployment.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.action_case.rawValue {
+        case 1: .join(try FieldReader.present(raw.pointee.join, "raftoral.engine.ChangeDeployment.join"))
+        case 2: .create(try FieldReader.present(raw.pointee.create, "raftoral.engine.ChangeDeployment.create"))
+        case 3: .delete(try FieldReader.present(raw.pointee.delete_, "raftoral.engine.ChangeDeployment.delete"))
+        case 4: .setCurrent(try FieldReader.present(raw.pointee.set_current, "raftoral.engine.ChangeDeployment.set_current"))
+        case 5: .setRamping(try FieldReader.present(raw.pointee.set_ramping, "raftoral.engine.ChangeDeployment.set_ramping"))
+        case 6: .setManager(try FieldReader.present(raw.pointee.set_manager, "raftoral.engine.ChangeDeployment.set_manager"))
+        case 7: .createVersion(try FieldReader.present(raw.pointee.create_version, "raftoral.engine.ChangeDeployment.create_version"))
+        case 8: .deleteVersion(try FieldReader.present(raw.pointee.delete_version, "raftoral.engine.ChangeDeployment.delete_version"))
+        case 9: .setMetadata(try FieldReader.present(raw.pointee.set_metadata, "raftoral.engine.ChangeDeployment.set_metadata"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<ExecutionCommand.Deployment.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .join(let value):
+            raw.pointee.action_case.rawValue = 1
+            raw.pointee.join = writer.present(value)
+        case .create(let value):
+            raw.pointee.action_case.rawValue = 2
+            raw.pointee.create = writer.present(value)
+        case .delete(let value):
+            raw.pointee.action_case.rawValue = 3
+            raw.pointee.delete_ = writer.present(value)
+        case .setCurrent(let value):
+            raw.pointee.action_case.rawValue = 4
+            raw.pointee.set_current = writer.present(value)
+        case .setRamping(let value):
+            raw.pointee.action_case.rawValue = 5
+            raw.pointee.set_ramping = writer.present(value)
+        case .setManager(let value):
+            raw.pointee.action_case.rawValue = 6
+            raw.pointee.set_manager = writer.present(value)
+        case .createVersion(let value):
+            raw.pointee.action_case.rawValue = 7
+            raw.pointee.create_version = writer.present(value)
+        case .deleteVersion(let value):
+            raw.pointee.action_case.rawValue = 8
+            raw.pointee.delete_version = writer.present(value)
+        case .setMetadata(let value):
+            raw.pointee.action_case.rawValue = 9
+            raw.pointee.set_metadata = writer.present(value)
+        }
+    }
+}
+
+/// A worker of the version polls the queue for the first time.
+public struct JoinVersion: ComparedByEncoding {
+    public var version: String
+    public var queue: VersionQueue
+    public var identity: String
+
+    public init(version: String = "", queue: VersionQueue, identity: String = "") {
+        self.version = version
+        self.queue = queue
+        self.identity = identity
+    }
+}
+
+extension JoinVersion: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__JoinVersion
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__join_version__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.JoinVersion" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__join_version__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.JoinVersion.version"),
+            queue: try FieldReader.messageOrBlank(raw.pointee.queue),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.JoinVersion.identity"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.version = writer.text(self.version)
+        raw.pointee.queue = writer.present(self.queue)
+        raw.pointee.identity = writer.text(self.identity)
+    }
+}
+
+extension ExecutionCommand {
+    public struct RunOptions: Equatable, Sendable {
+        public var request: Temporal.UpdateWorkflowExecutionOptionsRequest
+        /// Not empty: it is for the newest run of this chain.
+        public var firstRunID: String
+
+        public init(request: Temporal.UpdateWorkflowExecutionOptionsRequest, firstRunID: String = "") {
+            self.request = request
+            self.firstRunID = firstRunID
+        }
+    }
+}
+
+extension ExecutionCommand.RunOptions: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ChangeRunOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__change_run_options__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request),
+            firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.ChangeRunOptions.first_run_id"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+        raw.pointee.first_run_id = writer.text(self.firstRunID)
     }
 }
 
@@ -1885,14 +2064,17 @@ extension ExecutionCommand {
         public var requestID: String
         /// The worker has the run in its cache.
         public var isFromStickyQueue: Bool
+        /// Of the worker; empty: it has none.
+        public var version: String
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false) {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", isFromStickyQueue: Bool = false, version: String = "") {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
             self.identity = identity
             self.requestID = requestID
             self.isFromStickyQueue = isFromStickyQueue
+            self.version = version
         }
     }
 }
@@ -1908,7 +2090,8 @@ extension ExecutionCommand.StartWorkflowTask: ProtobufMapped {
             attempt: raw.pointee.attempt,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StartTask.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartTask.request_id"),
-            isFromStickyQueue: raw.pointee.from_sticky_queue != 0)
+            isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartTask.version"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1918,6 +2101,7 @@ extension ExecutionCommand.StartWorkflowTask: ProtobufMapped {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.from_sticky_queue = self.isFromStickyQueue ? 1 : 0
+        raw.pointee.version = writer.text(self.version)
     }
 }
 
@@ -2083,14 +2267,17 @@ extension ExecutionCommand {
         public var requestID: String
         /// That the worker polls; from protocol level 7 on.
         public var taskQueue: String
+        /// Of the worker; empty: it has none.
+        public var version: String
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "") {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, identity: String = "", requestID: String = "", taskQueue: String = "", version: String = "") {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
             self.identity = identity
             self.requestID = requestID
             self.taskQueue = taskQueue
+            self.version = version
         }
     }
 }
@@ -2106,7 +2293,8 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
             attempt: raw.pointee.attempt,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StartActivity.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.StartActivity.request_id"),
-            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.engine.StartActivity.task_queue"))
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.engine.StartActivity.task_queue"),
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartActivity.version"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -2116,6 +2304,7 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.version = writer.text(self.version)
     }
 }
 
@@ -2432,6 +2621,7 @@ public struct ExecutionState: ComparedByEncoding {
     public var namespace: UInt32
     /// The run goes once it has delivered its messages.
     public var isDeleted: Bool
+    public var versioningBox: VersioningBox?
     /// None: no limit applies to it.
     public var slot: Slot?
     /// None: its code has run without a failure the last time.
@@ -2448,7 +2638,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2493,6 +2683,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.resetRunID = resetRunID
         self.namespace = namespace
         self.isDeleted = isDeleted
+        self.versioningBox = versioningBox
         self.slot = slot
         self.trouble = trouble
         self.pauses = pauses
@@ -2501,6 +2692,12 @@ public struct ExecutionState: ComparedByEncoding {
         self.standalone = standalone
         self.transitionCount = transitionCount
         self.buildPlace = buildPlace
+    }
+}
+
+extension ExecutionState {
+    public indirect enum VersioningBox: Equatable, Sendable {
+        case versioning(RunVersioning)
     }
 }
 
@@ -2569,6 +2766,7 @@ extension ExecutionState: ProtobufMessage {
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"),
             namespace: raw.pointee.namespace_,
             isDeleted: raw.pointee.deleted != 0,
+            versioningBox: try VersioningBox.load(raw),
             slot: try FieldReader.message(raw.pointee.slot),
             trouble: try FieldReader.message(raw.pointee.trouble),
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
@@ -2635,6 +2833,7 @@ extension ExecutionState: ProtobufMessage {
         raw.pointee.reset_run_id = writer.text(self.resetRunID)
         raw.pointee.namespace_ = self.namespace
         raw.pointee.deleted = self.isDeleted ? 1 : 0
+        self.versioningBox?.store(in: raw, writer)
         raw.pointee.slot = writer.message(self.slot)
         raw.pointee.trouble = writer.message(self.trouble)
         raw.pointee.n_pauses = self.pauses.count
@@ -2646,6 +2845,23 @@ extension ExecutionState: ProtobufMessage {
         self.standalone?.store(in: raw, writer)
         raw.pointee.transition_count = self.transitionCount
         raw.pointee.build_place = self.buildPlace
+    }
+}
+
+extension ExecutionState.VersioningBox {
+    static func load(_ raw: UnsafeMutablePointer<ExecutionState.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.versioning_box_case.rawValue {
+        case 60: .versioning(try FieldReader.present(raw.pointee.versioning, "raftoral.engine.ExecutionState.versioning"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<ExecutionState.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .versioning(let value):
+            raw.pointee.versioning_box_case.rawValue = 60
+            raw.pointee.versioning = writer.present(value)
+        }
     }
 }
 

@@ -858,6 +858,7 @@ extension Temporal {
         case signalWorkflow
         case deleteWorkflow
         case resetWorkflow
+        case updateWorkflowExecutionOptions
         /// Of a later version of the contract.
         case unrecognized(Int32)
 
@@ -875,6 +876,7 @@ extension Temporal {
             case 15: self = .signalWorkflow
             case 16: self = .deleteWorkflow
             case 17: self = .resetWorkflow
+            case 18: self = .updateWorkflowExecutionOptions
             default: self = .unrecognized(rawValue)
             }
         }
@@ -893,6 +895,7 @@ extension Temporal {
             case .signalWorkflow: 15
             case .deleteWorkflow: 16
             case .resetWorkflow: 17
+            case .updateWorkflowExecutionOptions: 18
             case .unrecognized(let number): number
             }
         }
@@ -1834,6 +1837,186 @@ extension Temporal {
             case .cancelOther: 4
             case .terminateOther: 5
             case .allowAll: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum VersioningBehavior: ProtobufEnum {
+        case unspecified
+        case pinned
+        case autoUpgrade
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .pinned
+            case 2: self = .autoUpgrade
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .pinned: 1
+            case .autoUpgrade: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum ContinueAsNewVersioningBehavior: ProtobufEnum {
+        case unspecified
+        case autoUpgrade
+        case useRampingVersion
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .autoUpgrade
+            case 2: self = .useRampingVersion
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .autoUpgrade: 1
+            case .useRampingVersion: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum WorkerVersioningMode: ProtobufEnum {
+        case unspecified
+        case unversioned
+        case versioned
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .unversioned
+            case 2: self = .versioned
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .unversioned: 1
+            case .versioned: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum WorkerDeploymentVersionStatus: ProtobufEnum {
+        case unspecified
+        case inactive
+        case current
+        case ramping
+        case draining
+        case drained
+        case created
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .inactive
+            case 2: self = .current
+            case 3: self = .ramping
+            case 4: self = .draining
+            case 5: self = .drained
+            case 6: self = .created
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .inactive: 1
+            case .current: 2
+            case .ramping: 3
+            case .draining: 4
+            case .drained: 5
+            case .created: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum VersionDrainageStatus: ProtobufEnum {
+        case unspecified
+        case draining
+        case drained
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .draining
+            case 2: self = .drained
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .draining: 1
+            case .drained: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum RoutingConfigUpdateState: ProtobufEnum {
+        case unspecified
+        case inProgress
+        case completed
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .inProgress
+            case 2: self = .completed
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .inProgress: 1
+            case .completed: 2
             case .unrecognized(let number): number
             }
         }

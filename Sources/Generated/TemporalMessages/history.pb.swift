@@ -399,8 +399,11 @@ extension Temporal {
         public var completionCallbacks: [Temporal.Callback]
         public var propagatedNexusSerializationContext: [UInt8]
         public var eagerExecutionAccepted: Bool
+        public var versioningOverride: [UInt8]
+        public var inheritedPinnedVersion: [UInt8]
+        public var inheritedAutoUpgradeInfo: [UInt8]
 
-        public init(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], eagerExecutionAccepted: Bool = false) {
+        public init(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], eagerExecutionAccepted: Bool = false, versioningOverride: [UInt8] = [], inheritedPinnedVersion: [UInt8] = [], inheritedAutoUpgradeInfo: [UInt8] = []) {
             self.workflowType = workflowType
             self.parentWorkflowNamespace = parentWorkflowNamespace
             self.parentWorkflowExecution = parentWorkflowExecution
@@ -432,6 +435,9 @@ extension Temporal {
             self.completionCallbacks = completionCallbacks
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
             self.eagerExecutionAccepted = eagerExecutionAccepted
+            self.versioningOverride = versioningOverride
+            self.inheritedPinnedVersion = inheritedPinnedVersion
+            self.inheritedAutoUpgradeInfo = inheritedAutoUpgradeInfo
         }
     }
 }
@@ -481,7 +487,10 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority),
             completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionStartedEventAttributes.completion_callbacks") },
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context),
-            eagerExecutionAccepted: raw.pointee.eager_execution_accepted != 0)
+            eagerExecutionAccepted: raw.pointee.eager_execution_accepted != 0,
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override),
+            inheritedPinnedVersion: FieldReader.bytes(raw.pointee.inherited_pinned_version),
+            inheritedAutoUpgradeInfo: FieldReader.bytes(raw.pointee.inherited_auto_upgrade_info))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -517,6 +526,9 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
         raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
         raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
         raw.pointee.eager_execution_accepted = self.eagerExecutionAccepted ? 1 : 0
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+        raw.pointee.inherited_pinned_version = writer.bytes(self.inheritedPinnedVersion)
+        raw.pointee.inherited_auto_upgrade_info = writer.bytes(self.inheritedAutoUpgradeInfo)
     }
 }
 
@@ -658,8 +670,9 @@ extension Temporal {
         public var memo: [UInt8]
         public var searchAttributes: [UInt8]
         public var inheritBuildID: Bool
+        public var initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
 
-        public init(newExecutionRunID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0, backoffStartInterval: Temporal.Duration? = nil, initiator: Temporal.ContinueAsNewInitiator = .unspecified, header: [UInt8] = [], memo: [UInt8] = [], searchAttributes: [UInt8] = [], inheritBuildID: Bool = false) {
+        public init(newExecutionRunID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0, backoffStartInterval: Temporal.Duration? = nil, initiator: Temporal.ContinueAsNewInitiator = .unspecified, header: [UInt8] = [], memo: [UInt8] = [], searchAttributes: [UInt8] = [], inheritBuildID: Bool = false, initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) {
             self.newExecutionRunID = newExecutionRunID
             self.workflowType = workflowType
             self.taskQueue = taskQueue
@@ -673,6 +686,7 @@ extension Temporal {
             self.memo = memo
             self.searchAttributes = searchAttributes
             self.inheritBuildID = inheritBuildID
+            self.initialVersioningBehavior = initialVersioningBehavior
         }
     }
 }
@@ -704,7 +718,8 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
             header: FieldReader.bytes(raw.pointee.header),
             memo: FieldReader.bytes(raw.pointee.memo),
             searchAttributes: FieldReader.bytes(raw.pointee.search_attributes),
-            inheritBuildID: raw.pointee.inherit_build_id != 0)
+            inheritBuildID: raw.pointee.inherit_build_id != 0,
+            initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -721,6 +736,7 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
         raw.pointee.memo = writer.bytes(self.memo)
         raw.pointee.search_attributes = writer.bytes(self.searchAttributes)
         raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
+        raw.pointee.initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.initialVersioningBehavior.rawValue))
     }
 }
 
@@ -772,13 +788,15 @@ extension Temporal {
         public var requestID: String
         public var suggestContinueAsNew: Bool
         public var historySizeBytes: Int64
+        public var targetWorkerDeploymentVersionChanged: Bool
 
-        public init(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", suggestContinueAsNew: Bool = false, historySizeBytes: Int64 = 0) {
+        public init(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", suggestContinueAsNew: Bool = false, historySizeBytes: Int64 = 0, targetWorkerDeploymentVersionChanged: Bool = false) {
             self.scheduledEventID = scheduledEventID
             self.identity = identity
             self.requestID = requestID
             self.suggestContinueAsNew = suggestContinueAsNew
             self.historySizeBytes = historySizeBytes
+            self.targetWorkerDeploymentVersionChanged = targetWorkerDeploymentVersionChanged
         }
     }
 }
@@ -802,7 +820,8 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowTaskStartedEventAttributes.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowTaskStartedEventAttributes.request_id"),
             suggestContinueAsNew: raw.pointee.suggest_continue_as_new != 0,
-            historySizeBytes: raw.pointee.history_size_bytes)
+            historySizeBytes: raw.pointee.history_size_bytes,
+            targetWorkerDeploymentVersionChanged: raw.pointee.target_worker_deployment_version_changed != 0)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -811,6 +830,7 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.suggest_continue_as_new = self.suggestContinueAsNew ? 1 : 0
         raw.pointee.history_size_bytes = self.historySizeBytes
+        raw.pointee.target_worker_deployment_version_changed = self.targetWorkerDeploymentVersionChanged ? 1 : 0
     }
 }
 
@@ -823,8 +843,11 @@ extension Temporal {
         public var workerVersion: Temporal.WorkerVersionStamp?
         public var sdkMetadata: [UInt8]
         public var meteringMetadata: [UInt8]
+        public var versioningBehavior: Temporal.VersioningBehavior
+        public var workerDeploymentName: String
+        public var deploymentVersion: [UInt8]
 
-        public init(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "", binaryChecksum: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil, sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = []) {
+        public init(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "", binaryChecksum: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil, sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], versioningBehavior: Temporal.VersioningBehavior = .unspecified, workerDeploymentName: String = "", deploymentVersion: [UInt8] = []) {
             self.scheduledEventID = scheduledEventID
             self.startedEventID = startedEventID
             self.identity = identity
@@ -832,6 +855,9 @@ extension Temporal {
             self.workerVersion = workerVersion
             self.sdkMetadata = sdkMetadata
             self.meteringMetadata = meteringMetadata
+            self.versioningBehavior = versioningBehavior
+            self.workerDeploymentName = workerDeploymentName
+            self.deploymentVersion = deploymentVersion
         }
     }
 }
@@ -857,7 +883,10 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
             binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.history.v1.WorkflowTaskCompletedEventAttributes.binary_checksum"),
             workerVersion: try FieldReader.message(raw.pointee.worker_version),
             sdkMetadata: FieldReader.bytes(raw.pointee.sdk_metadata),
-            meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata))
+            meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata),
+            versioningBehavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.versioning_behavior.rawValue)),
+            workerDeploymentName: try FieldReader.text(raw.pointee.worker_deployment_name, "temporal.api.history.v1.WorkflowTaskCompletedEventAttributes.worker_deployment_name"),
+            deploymentVersion: FieldReader.bytes(raw.pointee.deployment_version))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -868,6 +897,9 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
         raw.pointee.worker_version = writer.message(self.workerVersion)
         raw.pointee.sdk_metadata = writer.bytes(self.sdkMetadata)
         raw.pointee.metering_metadata = writer.bytes(self.meteringMetadata)
+        raw.pointee.versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.versioningBehavior.rawValue))
+        raw.pointee.worker_deployment_name = writer.text(self.workerDeploymentName)
+        raw.pointee.deployment_version = writer.bytes(self.deploymentVersion)
     }
 }
 
@@ -1851,8 +1883,9 @@ extension Temporal {
         public var namespaceID: String
         public var inheritBuildID: Bool
         public var priority: [UInt8]
+        public var versioningOverride: [UInt8]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, control: String = "", workflowTaskCompletedEventID: Int64 = 0, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, namespaceID: String = "", inheritBuildID: Bool = false, priority: [UInt8] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, control: String = "", workflowTaskCompletedEventID: Int64 = 0, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, namespaceID: String = "", inheritBuildID: Bool = false, priority: [UInt8] = [], versioningOverride: [UInt8] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -1873,6 +1906,7 @@ extension Temporal {
             self.namespaceID = namespaceID
             self.inheritBuildID = inheritBuildID
             self.priority = priority
+            self.versioningOverride = versioningOverride
         }
     }
 }
@@ -1911,7 +1945,8 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.StartChildWorkflowExecutionInitiatedEventAttributes.namespace_id"),
             inheritBuildID: raw.pointee.inherit_build_id != 0,
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1935,6 +1970,7 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
         raw.pointee.namespace_id = writer.text(self.namespaceID)
         raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
     }
 }
 
@@ -2670,10 +2706,18 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
 extension Temporal {
     public struct WorkflowExecutionOptionsUpdatedEventAttributes: ComparedByEncoding {
         public var attachedRequestID: String
+        public var versioningOverride: [UInt8]
+        public var unsetVersioningOverride: Bool
+        public var identity: String
+        public var priority: [UInt8]?
         public var attachedCompletionCallbacks: [Temporal.Callback]
 
-        public init(attachedRequestID: String = "", attachedCompletionCallbacks: [Temporal.Callback] = []) {
+        public init(attachedRequestID: String = "", versioningOverride: [UInt8] = [], unsetVersioningOverride: Bool = false, identity: String = "", priority: [UInt8]? = nil, attachedCompletionCallbacks: [Temporal.Callback] = []) {
             self.attachedRequestID = attachedRequestID
+            self.versioningOverride = versioningOverride
+            self.unsetVersioningOverride = unsetVersioningOverride
+            self.identity = identity
+            self.priority = priority
             self.attachedCompletionCallbacks = attachedCompletionCallbacks
         }
     }
@@ -2695,11 +2739,19 @@ extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessa
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             attachedRequestID: try FieldReader.text(raw.pointee.attached_request_id, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_request_id"),
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override),
+            unsetVersioningOverride: raw.pointee.unset_versioning_override != 0,
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.identity"),
+            priority: raw.pointee._priority_case.rawValue == 6 ? FieldReader.bytes(raw.pointee.priority) : nil,
             attachedCompletionCallbacks: try FieldReader.list(raw.pointee.n_attached_completion_callbacks, raw.pointee.attached_completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_completion_callbacks") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.attached_request_id = writer.text(self.attachedRequestID)
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+        raw.pointee.unset_versioning_override = self.unsetVersioningOverride ? 1 : 0
+        raw.pointee.identity = writer.text(self.identity)
+        if let value = self.priority { raw.pointee._priority_case.rawValue = 6; raw.pointee.priority = writer.bytes(value) }
         raw.pointee.n_attached_completion_callbacks = self.attachedCompletionCallbacks.count
         raw.pointee.attached_completion_callbacks = writer.list(self.attachedCompletionCallbacks) { element in writer.present(element) }
     }

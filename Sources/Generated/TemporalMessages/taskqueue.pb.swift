@@ -122,11 +122,13 @@ extension Temporal {
         public var lastAccessTime: Temporal.Timestamp?
         public var identity: String
         public var ratePerSecond: Double
+        public var deploymentOptions: Temporal.WorkerDeploymentOptions?
 
-        public init(lastAccessTime: Temporal.Timestamp? = nil, identity: String = "", ratePerSecond: Double = 0) {
+        public init(lastAccessTime: Temporal.Timestamp? = nil, identity: String = "", ratePerSecond: Double = 0, deploymentOptions: Temporal.WorkerDeploymentOptions? = nil) {
             self.lastAccessTime = lastAccessTime
             self.identity = identity
             self.ratePerSecond = ratePerSecond
+            self.deploymentOptions = deploymentOptions
         }
     }
 }
@@ -148,13 +150,15 @@ extension Temporal.PollerInfo: ProtobufMessage {
         self.init(
             lastAccessTime: try FieldReader.message(raw.pointee.last_access_time),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.taskqueue.v1.PollerInfo.identity"),
-            ratePerSecond: raw.pointee.rate_per_second)
+            ratePerSecond: raw.pointee.rate_per_second,
+            deploymentOptions: try FieldReader.message(raw.pointee.deployment_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.last_access_time = writer.message(self.lastAccessTime)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.rate_per_second = self.ratePerSecond
+        raw.pointee.deployment_options = writer.message(self.deploymentOptions)
     }
 }
 
@@ -411,10 +415,18 @@ extension Temporal {
     public struct TaskQueueVersioningInfo: ComparedByEncoding {
         public var currentVersion: String
         public var updateTime: Temporal.Timestamp?
+        public var currentDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var rampingDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var rampingVersion: String
+        public var rampingVersionPercentage: Float
 
-        public init(currentVersion: String = "", updateTime: Temporal.Timestamp? = nil) {
+        public init(currentVersion: String = "", updateTime: Temporal.Timestamp? = nil, currentDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, rampingDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, rampingVersion: String = "", rampingVersionPercentage: Float = 0) {
             self.currentVersion = currentVersion
             self.updateTime = updateTime
+            self.currentDeploymentVersion = currentDeploymentVersion
+            self.rampingDeploymentVersion = rampingDeploymentVersion
+            self.rampingVersion = rampingVersion
+            self.rampingVersionPercentage = rampingVersionPercentage
         }
     }
 }
@@ -435,12 +447,20 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             currentVersion: try FieldReader.text(raw.pointee.current_version, "temporal.api.taskqueue.v1.TaskQueueVersioningInfo.current_version"),
-            updateTime: try FieldReader.message(raw.pointee.update_time))
+            updateTime: try FieldReader.message(raw.pointee.update_time),
+            currentDeploymentVersion: try FieldReader.message(raw.pointee.current_deployment_version),
+            rampingDeploymentVersion: try FieldReader.message(raw.pointee.ramping_deployment_version),
+            rampingVersion: try FieldReader.text(raw.pointee.ramping_version, "temporal.api.taskqueue.v1.TaskQueueVersioningInfo.ramping_version"),
+            rampingVersionPercentage: raw.pointee.ramping_version_percentage)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.current_version = writer.text(self.currentVersion)
         raw.pointee.update_time = writer.message(self.updateTime)
+        raw.pointee.current_deployment_version = writer.message(self.currentDeploymentVersion)
+        raw.pointee.ramping_deployment_version = writer.message(self.rampingDeploymentVersion)
+        raw.pointee.ramping_version = writer.text(self.rampingVersion)
+        raw.pointee.ramping_version_percentage = self.rampingVersionPercentage
     }
 }
 

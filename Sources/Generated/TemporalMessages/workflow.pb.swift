@@ -6,6 +6,31 @@ import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
+extension Temporal.VersioningOverride {
+    public enum PinnedOverrideBehavior: ProtobufEnum {
+        case unspecified
+        case pinned
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .pinned
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .pinned: 1
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
 extension Temporal {
     public struct WorkflowExecutionInfo: ComparedByEncoding {
         public var execution: Temporal.WorkflowExecution?
@@ -28,8 +53,10 @@ extension Temporal {
         public var firstRunID: String
         public var priority: [UInt8]
         public var autoResetPoints: Temporal.ResetPoints?
+        public var versioningInfo: [UInt8]
+        public var workerDeploymentName: String
 
-        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp? = nil, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil) {
+        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp? = nil, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil, versioningInfo: [UInt8] = [], workerDeploymentName: String = "") {
             self.execution = execution
             self.type = type
             self.startTime = startTime
@@ -50,6 +77,8 @@ extension Temporal {
             self.firstRunID = firstRunID
             self.priority = priority
             self.autoResetPoints = autoResetPoints
+            self.versioningInfo = versioningInfo
+            self.workerDeploymentName = workerDeploymentName
         }
     }
 }
@@ -88,7 +117,9 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             rootExecution: try FieldReader.message(raw.pointee.root_execution),
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "temporal.api.workflow.v1.WorkflowExecutionInfo.first_run_id"),
             priority: FieldReader.bytes(raw.pointee.priority),
-            autoResetPoints: try FieldReader.message(raw.pointee.auto_reset_points))
+            autoResetPoints: try FieldReader.message(raw.pointee.auto_reset_points),
+            versioningInfo: FieldReader.bytes(raw.pointee.versioning_info),
+            workerDeploymentName: try FieldReader.text(raw.pointee.worker_deployment_name, "temporal.api.workflow.v1.WorkflowExecutionInfo.worker_deployment_name"))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -114,6 +145,8 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
         raw.pointee.first_run_id = writer.text(self.firstRunID)
         raw.pointee.priority = writer.bytes(self.priority)
         raw.pointee.auto_reset_points = writer.message(self.autoResetPoints)
+        raw.pointee.versioning_info = writer.bytes(self.versioningInfo)
+        raw.pointee.worker_deployment_name = writer.text(self.workerDeploymentName)
     }
 }
 
@@ -217,6 +250,390 @@ extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.paused_time = writer.message(self.pausedTime)
         raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct VersioningOverride: ComparedByEncoding {
+        public var override: Override?
+        /// Older clients set only these.
+        public var behavior: Temporal.VersioningBehavior
+        public var deployment: Temporal.Deployment?
+        public var pinnedVersion: String
+
+        public init(override: Override? = nil, behavior: Temporal.VersioningBehavior = .unspecified, deployment: Temporal.Deployment? = nil, pinnedVersion: String = "") {
+            self.override = override
+            self.behavior = behavior
+            self.deployment = deployment
+            self.pinnedVersion = pinnedVersion
+        }
+    }
+}
+
+extension Temporal.VersioningOverride {
+    public enum Override: Equatable, Sendable {
+        case pinned(Temporal.VersioningOverride.PinnedOverride)
+        case autoUpgrade(Bool)
+        case oneTime(Temporal.VersioningOverride.OneTimeOverride)
+    }
+}
+
+extension Temporal.VersioningOverride: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__VersioningOverride
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__versioning_override__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.VersioningOverride" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__versioning_override__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            override: try Override.load(raw),
+            behavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.behavior.rawValue)),
+            deployment: try FieldReader.message(raw.pointee.deployment),
+            pinnedVersion: try FieldReader.text(raw.pointee.pinned_version, "temporal.api.workflow.v1.VersioningOverride.pinned_version"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.override?.store(in: raw, writer)
+        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
+        raw.pointee.deployment = writer.message(self.deployment)
+        raw.pointee.pinned_version = writer.text(self.pinnedVersion)
+    }
+}
+
+extension Temporal.VersioningOverride.Override {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.VersioningOverride.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.override_case.rawValue {
+        case 3: .pinned(try FieldReader.present(raw.pointee.pinned, "temporal.api.workflow.v1.VersioningOverride.pinned"))
+        case 4: .autoUpgrade(raw.pointee.auto_upgrade != 0)
+        case 5: .oneTime(try FieldReader.present(raw.pointee.one_time, "temporal.api.workflow.v1.VersioningOverride.one_time"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.VersioningOverride.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .pinned(let value):
+            raw.pointee.override_case.rawValue = 3
+            raw.pointee.pinned = writer.present(value)
+        case .autoUpgrade(let value):
+            raw.pointee.override_case.rawValue = 4
+            raw.pointee.auto_upgrade = value ? 1 : 0
+        case .oneTime(let value):
+            raw.pointee.override_case.rawValue = 5
+            raw.pointee.one_time = writer.present(value)
+        }
+    }
+}
+
+extension Temporal.VersioningOverride {
+    public struct PinnedOverride: Equatable, Sendable {
+        public var behavior: Temporal.VersioningOverride.PinnedOverrideBehavior
+        public var version: Temporal.WorkerDeploymentVersion?
+
+        public init(behavior: Temporal.VersioningOverride.PinnedOverrideBehavior = .unspecified, version: Temporal.WorkerDeploymentVersion? = nil) {
+            self.behavior = behavior
+            self.version = version
+        }
+    }
+}
+
+extension Temporal.VersioningOverride.PinnedOverride: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__versioning_override__pinned_override__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            behavior: Temporal.VersioningOverride.PinnedOverrideBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.behavior.rawValue)),
+            version: try FieldReader.message(raw.pointee.version))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
+        raw.pointee.version = writer.message(self.version)
+    }
+}
+
+extension Temporal.VersioningOverride {
+    public struct OneTimeOverride: Equatable, Sendable {
+        public var targetDeploymentVersion: Temporal.WorkerDeploymentVersion?
+
+        public init(targetDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
+            self.targetDeploymentVersion = targetDeploymentVersion
+        }
+    }
+}
+
+extension Temporal.VersioningOverride.OneTimeOverride: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__versioning_override__one_time_override__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            targetDeploymentVersion: try FieldReader.message(raw.pointee.target_deployment_version))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.target_deployment_version = writer.message(self.targetDeploymentVersion)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionVersioningInfo: ComparedByEncoding {
+        public var behavior: Temporal.VersioningBehavior
+        public var version: String
+        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var versioningOverride: Temporal.VersioningOverride?
+        public var versionTransition: Temporal.DeploymentVersionTransition?
+        public var continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
+
+        public init(behavior: Temporal.VersioningBehavior = .unspecified, version: String = "", deploymentVersion: Temporal.WorkerDeploymentVersion? = nil, versioningOverride: Temporal.VersioningOverride? = nil, versionTransition: Temporal.DeploymentVersionTransition? = nil, continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) {
+            self.behavior = behavior
+            self.version = version
+            self.deploymentVersion = deploymentVersion
+            self.versioningOverride = versioningOverride
+            self.versionTransition = versionTransition
+            self.continueAsNewInitialVersioningBehavior = continueAsNewInitialVersioningBehavior
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionVersioningInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__workflow_execution_versioning_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.WorkflowExecutionVersioningInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__workflow_execution_versioning_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            behavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.behavior.rawValue)),
+            version: try FieldReader.text(raw.pointee.version, "temporal.api.workflow.v1.WorkflowExecutionVersioningInfo.version"),
+            deploymentVersion: try FieldReader.message(raw.pointee.deployment_version),
+            versioningOverride: try FieldReader.message(raw.pointee.versioning_override),
+            versionTransition: try FieldReader.message(raw.pointee.version_transition),
+            continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.continue_as_new_initial_versioning_behavior.rawValue)))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
+        raw.pointee.version = writer.text(self.version)
+        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
+        raw.pointee.versioning_override = writer.message(self.versioningOverride)
+        raw.pointee.version_transition = writer.message(self.versionTransition)
+        raw.pointee.continue_as_new_initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue))
+    }
+}
+
+extension Temporal {
+    public struct DeploymentVersionTransition: ComparedByEncoding {
+        public var version: String
+        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+
+        public init(version: String = "", deploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
+            self.version = version
+            self.deploymentVersion = deploymentVersion
+        }
+    }
+}
+
+extension Temporal.DeploymentVersionTransition: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__DeploymentVersionTransition
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__deployment_version_transition__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.DeploymentVersionTransition" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__deployment_version_transition__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            version: try FieldReader.text(raw.pointee.version, "temporal.api.workflow.v1.DeploymentVersionTransition.version"),
+            deploymentVersion: try FieldReader.message(raw.pointee.deployment_version))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.version = writer.text(self.version)
+        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
+    }
+}
+
+extension Temporal {
+    public struct WorkflowExecutionOptions: ComparedByEncoding {
+        public var versioningOverride: [UInt8]
+        public var priority: [UInt8]
+
+        public init(versioningOverride: [UInt8] = [], priority: [UInt8] = []) {
+            self.versioningOverride = versioningOverride
+            self.priority = priority
+        }
+    }
+}
+
+extension Temporal.WorkflowExecutionOptions: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__WorkflowExecutionOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__workflow_execution_options__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.WorkflowExecutionOptions" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__workflow_execution_options__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override),
+            priority: FieldReader.bytes(raw.pointee.priority))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+        raw.pointee.priority = writer.bytes(self.priority)
+    }
+}
+
+extension Temporal {
+    public struct PostResetOperation: ComparedByEncoding {
+        public var variant: Variant?
+
+        public init(variant: Variant? = nil) {
+            self.variant = variant
+        }
+    }
+}
+
+extension Temporal.PostResetOperation {
+    public enum Variant: Equatable, Sendable {
+        case signalWorkflow(Temporal.PostResetOperation.SignalWorkflow)
+        case updateWorkflowOptions(Temporal.PostResetOperation.UpdateWorkflowOptions)
+    }
+}
+
+extension Temporal.PostResetOperation: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Workflow__V1__PostResetOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__post_reset_operation__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.workflow.v1.PostResetOperation" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__workflow__v1__post_reset_operation__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            variant: try Variant.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.variant?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.PostResetOperation.Variant {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.PostResetOperation.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.variant_case.rawValue {
+        case 1: .signalWorkflow(try FieldReader.present(raw.pointee.signal_workflow, "temporal.api.workflow.v1.PostResetOperation.signal_workflow"))
+        case 2: .updateWorkflowOptions(try FieldReader.present(raw.pointee.update_workflow_options, "temporal.api.workflow.v1.PostResetOperation.update_workflow_options"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.PostResetOperation.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .signalWorkflow(let value):
+            raw.pointee.variant_case.rawValue = 1
+            raw.pointee.signal_workflow = writer.present(value)
+        case .updateWorkflowOptions(let value):
+            raw.pointee.variant_case.rawValue = 2
+            raw.pointee.update_workflow_options = writer.present(value)
+        }
+    }
+}
+
+extension Temporal.PostResetOperation {
+    public struct SignalWorkflow: Equatable, Sendable {
+        public var signalName: String
+        public var input: [UInt8]
+        public var header: [UInt8]
+        public var links: [[UInt8]]
+
+        public init(signalName: String = "", input: [UInt8] = [], header: [UInt8] = [], links: [[UInt8]] = []) {
+            self.signalName = signalName
+            self.input = input
+            self.header = header
+            self.links = links
+        }
+    }
+}
+
+extension Temporal.PostResetOperation.SignalWorkflow: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__post_reset_operation__signal_workflow__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            signalName: try FieldReader.text(raw.pointee.signal_name, "temporal.api.workflow.v1.PostResetOperation.SignalWorkflow.signal_name"),
+            input: FieldReader.bytes(raw.pointee.input),
+            header: FieldReader.bytes(raw.pointee.header),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.signal_name = writer.text(self.signalName)
+        raw.pointee.input = writer.bytes(self.input)
+        raw.pointee.header = writer.bytes(self.header)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    }
+}
+
+extension Temporal.PostResetOperation {
+    public struct UpdateWorkflowOptions: Equatable, Sendable {
+        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
+        public var updateMask: Temporal.FieldMask?
+
+        public init(workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateMask: Temporal.FieldMask? = nil) {
+            self.workflowExecutionOptions = workflowExecutionOptions
+            self.updateMask = updateMask
+        }
+    }
+}
+
+extension Temporal.PostResetOperation.UpdateWorkflowOptions: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__workflow__v1__post_reset_operation__update_workflow_options__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowExecutionOptions: try FieldReader.message(raw.pointee.workflow_execution_options),
+            updateMask: try FieldReader.message(raw.pointee.update_mask))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
+        raw.pointee.update_mask = writer.message(self.updateMask)
     }
 }
 
@@ -1040,8 +1457,9 @@ extension Temporal {
         public var header: [UInt8]?
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
+        public var versioningOverride: [UInt8]
 
-        public init(workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8]? = nil, userMetadata: [UInt8] = [], priority: [UInt8] = []) {
+        public init(workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8]? = nil, userMetadata: [UInt8] = [], priority: [UInt8] = [], versioningOverride: [UInt8] = []) {
             self.workflowID = workflowID
             self.workflowType = workflowType
             self.taskQueue = taskQueue
@@ -1057,6 +1475,7 @@ extension Temporal {
             self.header = header
             self.userMetadata = userMetadata
             self.priority = priority
+            self.versioningOverride = versioningOverride
         }
     }
 }
@@ -1090,7 +1509,8 @@ extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
             header: raw.pointee._header_case.rawValue == 13 ? FieldReader.bytes(raw.pointee.header) : nil,
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: FieldReader.bytes(raw.pointee.priority),
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1109,5 +1529,6 @@ extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
         if let value = self.header { raw.pointee._header_case.rawValue = 13; raw.pointee.header = writer.bytes(value) }
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
     }
 }

@@ -712,8 +712,10 @@ extension Temporal {
         public var onConflictOptions: Temporal.OnConflictOptions?
         public var completionCallbacks: [Temporal.Callback]
         public var propagatedNexusSerializationContext: [UInt8]
+        public var versioningOverride: [UInt8]
+        public var eagerWorkerDeploymentOptions: [UInt8]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], versioningOverride: [UInt8] = [], eagerWorkerDeploymentOptions: [UInt8] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -739,6 +741,8 @@ extension Temporal {
             self.onConflictOptions = onConflictOptions
             self.completionCallbacks = completionCallbacks
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+            self.versioningOverride = versioningOverride
+            self.eagerWorkerDeploymentOptions = eagerWorkerDeploymentOptions
         }
     }
 }
@@ -782,7 +786,9 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             onConflictOptions: try FieldReader.message(raw.pointee.on_conflict_options),
             completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartWorkflowExecutionRequest.completion_callbacks") },
-            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context),
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override),
+            eagerWorkerDeploymentOptions: FieldReader.bytes(raw.pointee.eager_worker_deployment_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -813,6 +819,8 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.n_completion_callbacks = self.completionCallbacks.count
         raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
         raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+        raw.pointee.eager_worker_deployment_options = writer.bytes(self.eagerWorkerDeploymentOptions)
     }
 }
 
@@ -894,8 +902,9 @@ extension Temporal {
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
         public var links: [[UInt8]]
+        public var versioningOverride: [UInt8]
 
-        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, signalName: String = "", signalInput: [UInt8] = [], retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = []) {
+        public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, signalName: String = "", signalInput: [UInt8] = [], retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], versioningOverride: [UInt8] = []) {
             self.namespace = namespace
             self.workflowID = workflowID
             self.workflowType = workflowType
@@ -919,6 +928,7 @@ extension Temporal {
             self.userMetadata = userMetadata
             self.priority = priority
             self.links = links
+            self.versioningOverride = versioningOverride
         }
     }
 }
@@ -960,7 +970,8 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
             workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.workflow_id_conflict_policy.rawValue)),
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
             priority: FieldReader.bytes(raw.pointee.priority),
-            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -988,6 +999,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.priority = writer.bytes(self.priority)
         raw.pointee.n_links = self.links.count
         raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
     }
 }
 
@@ -1221,12 +1233,16 @@ extension Temporal {
         public var taskQueue: Temporal.TaskQueue?
         public var identity: String
         public var workerInstanceKey: String
+        public var workerVersionCapabilities: [UInt8]
+        public var deploymentOptions: [UInt8]
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "") {
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
             self.namespace = namespace
             self.taskQueue = taskQueue
             self.identity = identity
             self.workerInstanceKey = workerInstanceKey
+            self.workerVersionCapabilities = workerVersionCapabilities
+            self.deploymentOptions = deploymentOptions
         }
     }
 }
@@ -1249,7 +1265,9 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.namespace"),
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.identity"),
-            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.worker_instance_key"))
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.worker_instance_key"),
+            workerVersionCapabilities: FieldReader.bytes(raw.pointee.worker_version_capabilities),
+            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1257,6 +1275,8 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
         raw.pointee.task_queue = writer.message(self.taskQueue)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
+        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
     }
 }
 
@@ -1368,8 +1388,9 @@ extension Temporal {
         public var sdkMetadata: [UInt8]
         public var meteringMetadata: [UInt8]
         public var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
+        public var versioningBehavior: Temporal.VersioningBehavior
 
-        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil) {
+        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil, versioningBehavior: Temporal.VersioningBehavior = .unspecified) {
             self.taskToken = taskToken
             self.commands = commands
             self.identity = identity
@@ -1384,6 +1405,7 @@ extension Temporal {
             self.sdkMetadata = sdkMetadata
             self.meteringMetadata = meteringMetadata
             self.capabilities = capabilities
+            self.versioningBehavior = versioningBehavior
         }
     }
 }
@@ -1416,7 +1438,8 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
             messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.RespondWorkflowTaskCompletedRequest.messages") },
             sdkMetadata: FieldReader.bytes(raw.pointee.sdk_metadata),
             meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata),
-            capabilities: try FieldReader.message(raw.pointee.capabilities))
+            capabilities: try FieldReader.message(raw.pointee.capabilities),
+            versioningBehavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.versioning_behavior.rawValue)))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1437,6 +1460,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
         raw.pointee.sdk_metadata = writer.bytes(self.sdkMetadata)
         raw.pointee.metering_metadata = writer.bytes(self.meteringMetadata)
         raw.pointee.capabilities = writer.message(self.capabilities)
+        raw.pointee.versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.versioningBehavior.rawValue))
     }
 }
 
@@ -1598,13 +1622,17 @@ extension Temporal {
         public var identity: String
         public var taskQueueMetadata: Temporal.TaskQueueMetadata?
         public var workerInstanceKey: String
+        public var workerVersionCapabilities: [UInt8]
+        public var deploymentOptions: [UInt8]
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", taskQueueMetadata: Temporal.TaskQueueMetadata? = nil, workerInstanceKey: String = "") {
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", taskQueueMetadata: Temporal.TaskQueueMetadata? = nil, workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
             self.namespace = namespace
             self.taskQueue = taskQueue
             self.identity = identity
             self.taskQueueMetadata = taskQueueMetadata
             self.workerInstanceKey = workerInstanceKey
+            self.workerVersionCapabilities = workerVersionCapabilities
+            self.deploymentOptions = deploymentOptions
         }
     }
 }
@@ -1628,7 +1656,9 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.identity"),
             taskQueueMetadata: try FieldReader.message(raw.pointee.task_queue_metadata),
-            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.worker_instance_key"))
+            workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollActivityTaskQueueRequest.worker_instance_key"),
+            workerVersionCapabilities: FieldReader.bytes(raw.pointee.worker_version_capabilities),
+            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1637,6 +1667,8 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.task_queue_metadata = writer.message(self.taskQueueMetadata)
         raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
+        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
     }
 }
 
@@ -4056,13 +4088,17 @@ extension Temporal {
         public var taskQueue: Temporal.TaskQueue?
         public var workerInstanceKey: String
         public var workerHeartbeat: [[UInt8]]
+        public var workerVersionCapabilities: [UInt8]
+        public var deploymentOptions: [UInt8]
 
-        public init(namespace: String = "", identity: String = "", taskQueue: Temporal.TaskQueue? = nil, workerInstanceKey: String = "", workerHeartbeat: [[UInt8]] = []) {
+        public init(namespace: String = "", identity: String = "", taskQueue: Temporal.TaskQueue? = nil, workerInstanceKey: String = "", workerHeartbeat: [[UInt8]] = [], workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
             self.namespace = namespace
             self.identity = identity
             self.taskQueue = taskQueue
             self.workerInstanceKey = workerInstanceKey
             self.workerHeartbeat = workerHeartbeat
+            self.workerVersionCapabilities = workerVersionCapabilities
+            self.deploymentOptions = deploymentOptions
         }
     }
 }
@@ -4086,7 +4122,9 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest.identity"),
             taskQueue: try FieldReader.message(raw.pointee.task_queue),
             workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollNexusTaskQueueRequest.worker_instance_key"),
-            workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            workerVersionCapabilities: FieldReader.bytes(raw.pointee.worker_version_capabilities),
+            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -4096,6 +4134,8 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
         raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
         raw.pointee.n_worker_heartbeat = self.workerHeartbeat.count
         raw.pointee.worker_heartbeat = writer.list(self.workerHeartbeat) { element in writer.bytes(element) }
+        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
+        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
     }
 }
 
@@ -5071,6 +5111,7 @@ extension Temporal.StartBatchOperationRequest {
         case cancellationOperation(Temporal.BatchOperationCancellation)
         case deletionOperation(Temporal.BatchOperationDeletion)
         case resetOperation(Temporal.BatchOperationReset)
+        case updateWorkflowOptionsOperation(Temporal.BatchOperationUpdateWorkflowExecutionOptions)
         case unpauseActivitiesOperation(Temporal.BatchOperationUnpauseActivities)
         case resetActivitiesOperation(Temporal.BatchOperationResetActivities)
         case updateActivityOptionsOperation(Temporal.BatchOperationUpdateActivityOptions)
@@ -5127,6 +5168,7 @@ extension Temporal.StartBatchOperationRequest.Operation {
         case 12: .cancellationOperation(try FieldReader.present(raw.pointee.cancellation_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.cancellation_operation"))
         case 13: .deletionOperation(try FieldReader.present(raw.pointee.deletion_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.deletion_operation"))
         case 14: .resetOperation(try FieldReader.present(raw.pointee.reset_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reset_operation"))
+        case 15: .updateWorkflowOptionsOperation(try FieldReader.present(raw.pointee.update_workflow_options_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.update_workflow_options_operation"))
         case 16: .unpauseActivitiesOperation(try FieldReader.present(raw.pointee.unpause_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.unpause_activities_operation"))
         case 17: .resetActivitiesOperation(try FieldReader.present(raw.pointee.reset_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.reset_activities_operation"))
         case 18: .updateActivityOptionsOperation(try FieldReader.present(raw.pointee.update_activity_options_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.update_activity_options_operation"))
@@ -5154,6 +5196,9 @@ extension Temporal.StartBatchOperationRequest.Operation {
         case .resetOperation(let value):
             raw.pointee.operation_case.rawValue = 14
             raw.pointee.reset_operation = writer.present(value)
+        case .updateWorkflowOptionsOperation(let value):
+            raw.pointee.operation_case.rawValue = 15
+            raw.pointee.update_workflow_options_operation = writer.present(value)
         case .unpauseActivitiesOperation(let value):
             raw.pointee.operation_case.rawValue = 16
             raw.pointee.unpause_activities_operation = writer.present(value)
@@ -5481,8 +5526,9 @@ extension Temporal {
         public var resetReapplyType: Temporal.ResetReapplyType
         public var resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType]
         public var identity: String
+        public var postResetOperations: [Temporal.PostResetOperation]
 
-        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, reason: String = "", workflowTaskFinishEventID: Int64 = 0, requestID: String = "", resetReapplyType: Temporal.ResetReapplyType = .unspecified, resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType] = [], identity: String = "") {
+        public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, reason: String = "", workflowTaskFinishEventID: Int64 = 0, requestID: String = "", resetReapplyType: Temporal.ResetReapplyType = .unspecified, resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType] = [], identity: String = "", postResetOperations: [Temporal.PostResetOperation] = []) {
             self.namespace = namespace
             self.workflowExecution = workflowExecution
             self.reason = reason
@@ -5491,6 +5537,7 @@ extension Temporal {
             self.resetReapplyType = resetReapplyType
             self.resetReapplyExcludeTypes = resetReapplyExcludeTypes
             self.identity = identity
+            self.postResetOperations = postResetOperations
         }
     }
 }
@@ -5517,7 +5564,8 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.request_id"),
             resetReapplyType: Temporal.ResetReapplyType(rawValue: Int32(truncatingIfNeeded: raw.pointee.reset_reapply_type.rawValue)),
             resetReapplyExcludeTypes: try FieldReader.list(raw.pointee.n_reset_reapply_exclude_types, raw.pointee.reset_reapply_exclude_types) { (element) throws(DecodingFailure) in Temporal.ResetReapplyExcludeType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) },
-            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.identity"))
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.identity"),
+            postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.post_reset_operations") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -5530,6 +5578,8 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
         raw.pointee.n_reset_reapply_exclude_types = self.resetReapplyExcludeTypes.count
         raw.pointee.reset_reapply_exclude_types = writer.list(self.resetReapplyExcludeTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
         raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.n_post_reset_operations = self.postResetOperations.count
+        raw.pointee.post_reset_operations = writer.list(self.postResetOperations) { element in writer.present(element) }
     }
 }
 
@@ -6549,6 +6599,18 @@ public enum TemporalWorkflowServicePath {
     public static let unpauseActivity = "/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity"
     public static let resetActivity = "/temporal.api.workflowservice.v1.WorkflowService/ResetActivity"
     public static let updateActivityOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateActivityOptions"
+    public static let createWorkerDeployment = "/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeployment"
+    public static let describeWorkerDeployment = "/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeployment"
+    public static let listWorkerDeployments = "/temporal.api.workflowservice.v1.WorkflowService/ListWorkerDeployments"
+    public static let deleteWorkerDeployment = "/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment"
+    public static let setWorkerDeploymentCurrentVersion = "/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentCurrentVersion"
+    public static let setWorkerDeploymentRampingVersion = "/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentRampingVersion"
+    public static let setWorkerDeploymentManager = "/temporal.api.workflowservice.v1.WorkflowService/SetWorkerDeploymentManager"
+    public static let createWorkerDeploymentVersion = "/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion"
+    public static let describeWorkerDeploymentVersion = "/temporal.api.workflowservice.v1.WorkflowService/DescribeWorkerDeploymentVersion"
+    public static let deleteWorkerDeploymentVersion = "/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion"
+    public static let updateWorkerDeploymentVersionMetadata = "/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkerDeploymentVersionMetadata"
+    public static let updateWorkflowExecutionOptions = "/temporal.api.workflowservice.v1.WorkflowService/UpdateWorkflowExecutionOptions"
     public static let createSchedule = "/temporal.api.workflowservice.v1.WorkflowService/CreateSchedule"
     public static let describeSchedule = "/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule"
     public static let updateSchedule = "/temporal.api.workflowservice.v1.WorkflowService/UpdateSchedule"
@@ -6976,6 +7038,78 @@ extension Temporal.ResetActivityRequest: MethodRequest {
 extension Temporal.UpdateActivityOptionsRequest: MethodRequest {
     package typealias Answer = Temporal.UpdateActivityOptionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.updateActivityOptions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CreateWorkerDeploymentRequest: MethodRequest {
+    package typealias Answer = Temporal.CreateWorkerDeploymentResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.createWorkerDeployment }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeWorkerDeploymentRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeWorkerDeploymentResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeWorkerDeployment }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListWorkerDeploymentsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListWorkerDeploymentsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listWorkerDeployments }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteWorkerDeploymentRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteWorkerDeploymentResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteWorkerDeployment }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.SetWorkerDeploymentCurrentVersionRequest: MethodRequest {
+    package typealias Answer = Temporal.SetWorkerDeploymentCurrentVersionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.setWorkerDeploymentCurrentVersion }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.SetWorkerDeploymentRampingVersionRequest: MethodRequest {
+    package typealias Answer = Temporal.SetWorkerDeploymentRampingVersionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.setWorkerDeploymentRampingVersion }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.SetWorkerDeploymentManagerRequest: MethodRequest {
+    package typealias Answer = Temporal.SetWorkerDeploymentManagerResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.setWorkerDeploymentManager }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CreateWorkerDeploymentVersionRequest: MethodRequest {
+    package typealias Answer = Temporal.CreateWorkerDeploymentVersionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.createWorkerDeploymentVersion }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeWorkerDeploymentVersionRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeWorkerDeploymentVersionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeWorkerDeploymentVersion }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteWorkerDeploymentVersionRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteWorkerDeploymentVersionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteWorkerDeploymentVersion }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UpdateWorkerDeploymentVersionMetadataRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateWorkerDeploymentVersionMetadataResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.updateWorkerDeploymentVersionMetadata }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.UpdateWorkflowExecutionOptionsRequest: MethodRequest {
+    package typealias Answer = Temporal.UpdateWorkflowExecutionOptionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.updateWorkflowExecutionOptions }
     package var requestedNamespace: String { namespace }
 }
 

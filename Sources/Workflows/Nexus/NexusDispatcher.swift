@@ -64,6 +64,7 @@ package final class NexusDispatcher: GroupService {
         guard engine.endpoints.key != nil else { return }
         follow()
         guard term > 0 else { return }
+        for case .routingChanged(let namespace, let names) in effects { queues.followRouting(of: names, in: namespace) }
         for case .nexusChanged(let index) in effects { follow(index) }
     }
 

@@ -18,9 +18,9 @@ final class NexusQueues: NexusCarrier {
         fileprivate init(_ key: TaskQueueKey) { workers = TaskQueue(key) }
 
         /// Of the attempts in memory.
-        var backlog: Backlog {
-            attempts.lazy.filter { !$0.isWithdrawn }.reduce(into: Backlog()) {
-                $0.add(level: TaskPriority.standardLevel, dueMilliseconds: $1.dueMilliseconds)
+        func count(into backlog: inout Backlog) {
+            for attempt in attempts where !attempt.isWithdrawn {
+                backlog.add(level: TaskPriority.standardLevel, dueMilliseconds: attempt.dueMilliseconds)
             }
         }
     }
@@ -60,11 +60,39 @@ final class NexusQueues: NexusCarrier {
 
     func carry(_ attempt: NexusAttempt) {
         guard case .worker(let worker)? = attempt.target else { return }
-        let queue = queue(Self.key(tasks.engine.namespaces[worker.namespace]?.number ?? .max, name: worker.taskQueue))
+        let key = Self.key(tasks.engine.namespaces[worker.namespace]?.number ?? .max, name: worker.taskQueue)
+        let queue = destination(key)
         queue.workers.added.count(now: tasks.now)
         queue.attempts.append(attempt)
         watch(attempt, in: queue)
         match(queue)
+    }
+
+    private func routing(of key: TaskQueueKey) -> QueueRouting? {
+        tasks.engine.namespaces[number: key.namespace]?.routing(of: key.name, .nexus)
+    }
+
+    /// Of the version that gets the next attempt. An attempt belongs to no workflow id of this queue, so a ramp takes it by chance.
+    private func destination(_ key: TaskQueueKey) -> Queue {
+        queue(key.of(routing(of: key)?.target(of: TaskRoute(hash: node.random.next()).bucket) ?? .unversioned))
+    }
+
+    /// The attempts that wait follow a change of the routing.
+    func followRouting(of names: [String], in namespace: Namespace.Number) {
+        let names = Set(names.map(UTF8Key.init))
+        func changed() -> [Queue] {
+            queues.keys.filter { $0.namespace == namespace && names.contains(UTF8Key($0.name)) }.ordered()
+                .compactMap { queues[$0] }
+        }
+        let waiting = changed().flatMap { queue in queue.attempts.map { (attempt: $0, key: queue.workers.key) } }
+        for queue in changed() { (queue.attempts, queue.withdrawnCount) = ([], 0) }
+        for (attempt, key) in waiting.ordered(by: { $0.attempt.dueMilliseconds < $1.attempt.dueMilliseconds })
+        where !attempt.isWithdrawn {
+            let queue = destination(key)
+            queue.attempts.append(attempt)
+            watch(attempt, in: queue)
+        }
+        for queue in changed() { match(queue) }
     }
 
     private func watch(_ attempt: NexusAttempt, in queue: Queue) {
@@ -93,7 +121,7 @@ final class NexusQueues: NexusCarrier {
     private func hand(_ task: NexusTask, of attempt: NexusAttempt, to poller: Poller, _ queue: Queue) {
         guard !poller.call.isCancelled else {
             attempt.putBack()
-            let queue = self.queue(poller.key)
+            let queue = destination(poller.key)
             queue.attempts.prepend(attempt)
             watch(attempt, in: queue)
             return match(queue)
@@ -163,9 +191,12 @@ final class NexusQueues: NexusCarrier {
 
     /// The worker shuts down, and waits for the answers to its polls.
     func endPolls(of workerKey: String, identity: String, in key: TaskQueueKey) {
-        guard !workerKey.isEmpty, let workers = queues[key]?.workers else { return }
-        for poller in workers.pollers where poller.workerKey == workerKey { giveUp(poller) }
-        if !workers.pollers.contains(where: { $0.identity == identity }) { workers.forgetPoller(identity) }
+        guard !workerKey.isEmpty else { return }
+        let versions = [.unversioned] + (routing(of: key)?.members ?? [])
+        for workers in versions.compactMap({ queues[key.of($0)]?.workers }) {
+            for poller in workers.pollers where poller.workerKey == workerKey { giveUp(poller) }
+            if !workers.pollers.contains(where: { $0.identity == identity }) { workers.forgetPoller(identity) }
+        }
     }
 
     // MARK: - Time

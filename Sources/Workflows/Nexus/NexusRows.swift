@@ -28,7 +28,7 @@ struct NexusRow: Sendable {
             key: [
                 .integer(Int64(lane.namespace)), .text(""), .integer(Self.kind), .integer(0), .text(lane.endpoint.text),
                 .integer(position.dueMilliseconds), .number(position.run.rawValue), .integer(position.scheduledEventID),
-            ], content: [.integer(0), .integer(0), .null, .null])
+            ], content: [.integer(0), .integer(0), .null, .null, .null, .integer(0)])
     }
 
     /// The lanes that have attempts. Each takes one seek.

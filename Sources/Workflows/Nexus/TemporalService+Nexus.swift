@@ -10,10 +10,11 @@ extension TemporalService {
         for heartbeat in request.workerHeartbeat {
             dispatcher.workers.recordLast(heartbeat, in: namespaceNumber, now: dispatcher.now)
         }
-        queues.poll(
-            Poller(
-                call: call, key: NexusQueues.key(namespaceNumber, name: request.taskQueue?.name ?? ""),
-                identity: request.identity, workerKey: request.workerInstanceKey, isSticky: false))
+        let poller = Poller(
+            call: call, key: NexusQueues.key(namespaceNumber, name: request.taskQueue?.name ?? ""),
+            identity: request.identity, workerKey: request.workerInstanceKey, isSticky: false,
+            version: WorkerVersion(options: request.deploymentOptions))
+        join(poller, .nexus, request.deploymentOptions, request.workerVersionCapabilities) { queues.poll(poller) }
     }
 
     func respondNexusTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondNexusTaskCompletedRequest) {

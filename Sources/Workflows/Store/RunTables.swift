@@ -33,6 +33,7 @@ package enum RunTables {
         CREATE TABLE IF NOT EXISTS run_tasks (
             namespace INTEGER, queue TEXT, kind INTEGER, priority INTEGER, fairness_key TEXT, due_ms INTEGER, run INTEGER,
             event INTEGER, attempt INTEGER NOT NULL, weight INTEGER NOT NULL, poll TEXT, token BLOB,
+            pin TEXT, bucket INTEGER NOT NULL,
             PRIMARY KEY (namespace, queue, kind, priority, fairness_key, due_ms, run, event)) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS slot_counts (
             namespace INTEGER, kind INTEGER, queue TEXT, key TEXT, count INTEGER NOT NULL,

@@ -136,7 +136,8 @@ package struct RunWriter {
         }
         for row in new where kept.isEmpty || !kept.contains(row) {
             try database.execute(
-                "INSERT OR REPLACE INTO run_tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row.key + row.content)
+                "INSERT OR REPLACE INTO run_tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                row.key + row.content)
         }
     }
 

@@ -25,10 +25,12 @@ struct TaskPosition: Hashable, Comparable {
 
 /// A task that waits for a worker, as a row of `run_tasks`: all that handing it out takes, without its run.
 struct StoredTask: Hashable {
+    /// Without a version: the routing decides on that when the task is delivered.
     let queue: TaskQueueKey
     let position: TaskPosition
     let attempt: Int32
     let priority: TaskPriority
+    var route = TaskRoute()
 
     var task: QueuedTask {
         switch queue.kind {
@@ -40,33 +42,41 @@ struct StoredTask: Hashable {
 
     func sharesLane(with other: StoredTask) -> Bool {
         queue == other.queue && priority.level == other.priority.level
-            && priority.fairnessKey == other.priority.fairnessKey
+            && priority.fairnessKey == other.priority.fairnessKey && route == other.route
     }
 
     /// The tasks of a lane from `first` on, in order.
     static func read(
-        _ queue: TaskQueueKey, level: Int32, key: UTF8Key, from first: TaskPosition, count: Int,
+        _ queue: TaskQueueKey, _ filter: VersionFilter, level: Int32, key: UTF8Key, from first: TaskPosition,
+        count: Int,
         in database: StateDatabase
     ) throws(StorageError) -> [Self] {
         var (tasks, priority): ([Self], TaskPriority) = ([], TaskPriority())
         (priority.level, priority.fairnessKey) = (level, key)
         try database.each(
             """
-            SELECT due_ms, run, event, attempt, weight FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?
-            AND priority = ? AND fairness_key = ? AND (due_ms, run, event) >= (?, ?, ?) ORDER BY due_ms, run, event LIMIT ?
-            """, queue.values + priority.values + first.values + [.integer(Int64(count))]
+            SELECT due_ms, run, event, attempt, weight, coalesce(pin, ''), bucket FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?
+            AND priority = ? AND fairness_key = ? AND (due_ms, run, event) >= (?, ?, ?) AND \(VersionFilter.condition)
+            ORDER BY due_ms, run, event LIMIT ?
+            """, queue.values + priority.values + first.values + filter.values + [.integer(Int64(count))]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
             priority.weight = TaskPriority.clamped(Float(row.integer(4)) / 1_000)
             tasks.append(
-                Self(queue: queue, position: position, attempt: Int32(clamping: row.integer(3)), priority: priority))
+                Self(
+                    queue: queue.of(.unversioned), position: position, attempt: Int32(clamping: row.integer(3)),
+                    priority: priority,
+                    route: TaskRoute(pin: WorkerVersion(row.text(5)), bucket: Int32(clamping: row.integer(6)))))
         }
         return tasks
     }
 
     /// The fairness keys that have tasks, from `first` on. Each takes one seek.
-    static func keys(_ queue: TaskQueueKey, level: Int32, from first: UTF8Key, count: Int, in database: StateDatabase)
+    static func keys(
+        _ queue: TaskQueueKey, _ filter: VersionFilter, level: Int32, from first: UTF8Key, count: Int,
+        in database: StateDatabase
+    )
         throws(StorageError) -> [UTF8Key]
     {
         var keys: [UTF8Key] = []
@@ -74,18 +84,23 @@ struct StoredTask: Hashable {
             let key = try database.first(
                 """
                 SELECT fairness_key FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND priority = ?
-                AND fairness_key \(keys.isEmpty ? ">=" : ">") ? ORDER BY fairness_key LIMIT 1
-                """, queue.values + [.integer(Int64(level)), .text((keys.last ?? first).text)], { UTF8Key($0.text(0)) })
+                AND fairness_key \(keys.isEmpty ? ">=" : ">") ? AND \(VersionFilter.condition) ORDER BY fairness_key LIMIT 1
+                """, queue.values + [.integer(Int64(level)), .text((keys.last ?? first).text)] + filter.values,
+                { UTF8Key($0.text(0)) })
         {
             keys.append(key)
         }
         return keys
     }
 
-    static func backlog(of queue: TaskQueueKey, in database: StateDatabase) throws(StorageError) -> Backlog {
+    /// - Parameter filter: nil counts the tasks of all versions.
+    static func backlog(of queue: TaskQueueKey, _ filter: VersionFilter? = nil, in database: StateDatabase)
+        throws(StorageError) -> Backlog
+    {
         var backlog = Backlog()
         try database.each(
-            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?", queue.values
+            "SELECT priority, due_ms FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?"
+                + (filter == nil ? "" : " AND \(VersionFilter.condition)"), queue.values + (filter?.values ?? [])
         ) {
             backlog.add(level: Int32(clamping: $0.integer(0)), dueMilliseconds: $0.integer(1))
         }
@@ -155,7 +170,10 @@ extension TaskRow {
     fileprivate init(_ task: StoredTask) {
         let thousandths = Int64((task.priority.weight * 1_000).rounded())
         key = task.queue.values + task.priority.values + task.position.values
-        content = [.integer(Int64(task.attempt)), .integer(thousandths), .null, .null]
+        let pin: StateValue = task.route.pin.isUnversioned ? .null : .text(task.route.pin.text)
+        content = [
+            .integer(Int64(task.attempt)), .integer(thousandths), .null, .null, pin, .integer(Int64(task.route.bucket)),
+        ]
     }
 }
 
@@ -174,6 +192,9 @@ extension Execution {
         TaskQueueKey(state.namespace, name: state.request.taskQueue?.name ?? "", kind: .workflow)
     }
 
+    /// Of the version that gets its workflow tasks now.
+    var routedWorkflowQueue: TaskQueueKey { workflowQueue.of(workflowVersion) }
+
     /// Nil unless it waits for a worker.
     var waitingWorkflowTask: StoredTask? {
         guard let task = state.workflowTask, task.startedIndex == 0 else { return nil }
@@ -181,17 +202,17 @@ extension Execution {
             queue: workflowQueue,
             position: TaskPosition(
                 dueMilliseconds: task.scheduledMilliseconds, run: id.index, scheduledEventID: task.scheduledEventID),
-            attempt: task.attempt, priority: priority())
+            attempt: task.attempt, priority: priority(), route: route)
     }
 
     func waitingTask(_ activity: PendingActivity) -> StoredTask? {
-        guard activity.isWaiting else { return nil }
+        guard activity.isWaiting, !isMoving else { return nil }
         return StoredTask(
             queue: TaskQueueKey(state.namespace, name: activity.attributes.taskQueue?.name ?? "", kind: .activity),
             position: TaskPosition(
                 dueMilliseconds: activity.attemptMilliseconds, run: id.index,
                 scheduledEventID: activity.scheduledEventID),
-            attempt: activity.attempt, priority: priority(activity.attributes.priority))
+            attempt: activity.attempt, priority: priority(activity.attributes.priority), route: route)
     }
 
     func waitingTask(_ task: QueuedTask) -> StoredTask? {
@@ -232,7 +253,7 @@ extension Execution {
             rows.append(
                 TaskRow(
                     key: lane + position.values,
-                    content: [.integer(0), .integer(0), .text(poll), .bytes(token.encoded())]))
+                    content: [.integer(0), .integer(0), .text(poll), .bytes(token.encoded()), .null, .integer(0)]))
         }
         if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }
         for activity in activities { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }

@@ -110,11 +110,11 @@ final class PendingQueries {
         } else if run.state.workflowTask != nil {
             dispatcher.remove(.query(number))
             announce(number, query)
-        } else if run.state.previousStartedEventID > 0, !dispatcher.isQueued(.query(number)) {
+        } else if run.state.previousStartedEventID > 0, dispatcher.entries[.query(number)]?.stored.route != run.route {
             let position = TaskPosition(
                 dueMilliseconds: dispatcher.group.milliseconds, run: run.id.index, scheduledEventID: 0)
             let task = StoredTask(
-                queue: run.workflowQueue, position: position, attempt: 1, priority: run.priority())
+                queue: run.workflowQueue, position: position, attempt: 1, priority: run.priority(), route: run.route)
             dispatcher.enqueue(.query(number), task, of: run, mayStick: mayStick)
         }
     }
@@ -159,7 +159,7 @@ final class PendingQueries {
         let run = run(of: query)
         guard run.state.previousStartedEventID > 0, run.state.workflowTask?.startedIndex ?? 0 == 0,
             dispatcher.stickyQueue(of: run) == nil,
-            !dispatcher.isPolled(run.workflowQueue, within: Self.workerSilence)
+            !dispatcher.isPolled(run.routedWorkflowQueue, within: Self.workerSilence)
         else { return }
         remove(number)?.call.fail(.failedPrecondition, "no poller seen for task queue recently, worker may be down")
     }
@@ -169,6 +169,10 @@ final class PendingQueries {
         guard let query = queries[number], !query.isOut else { return false }
         let run = run(of: query)
         guard run.state.workflowTask == nil else { return false }
+        guard run.workflowVersion == poller.version else {
+            dispatch(number, mayStick: false)
+            return false
+        }
         query.isOut = true
         retryLater(number, query, after: query.patience)
         // A long replay takes its time.

@@ -62,6 +62,12 @@ struct KeyRates {
     }
 }
 
+/// The rates of one task queue.
+final class QueueRates {
+    var whole = RateLimit()
+    var ofKeys = KeyRates()
+}
+
 /// Events each second, over the last 15 to 30 s.
 struct RecentRate {
     private var counts = (earlier: 0, current: 0)

@@ -44,24 +44,26 @@ extension TaskDispatcher {
         let (key, room, reading) = (queue.key, room, plan(for: queue))
         guard !reading.lanes.isEmpty || !reading.searches.isEmpty else { return }
         queue.arrivals = []
+        let (filter, generation) = (VersionFilter(key, routing(of: key)), queue.generation)
         group.readStore(after: engine.changedIndex, until: nil) { database throws(StorageError) in
             var (heads, nextKeys): ([Head], [UTF8Key?]) = ([], [])
             var lanes = reading.lanes
             for (level, first, count) in reading.searches {
-                let keys = try StoredTask.keys(key, level: level, from: first, count: count + 1, in: database)
+                let keys = try StoredTask.keys(key, filter, level: level, from: first, count: count + 1, in: database)
                 nextKeys.append(keys.count > count ? keys[count] : nil)
                 let share = Self.share(of: room / 2, laneCount: keys.count)
                 lanes += keys.prefix(count).map { (level, $0, .first, share) }
             }
             for (level, lane, first, count) in lanes {
                 let tasks = try StoredTask.read(
-                    key, level: level, key: lane, from: first, count: count + 1, in: database)
+                    key, filter, level: level, key: lane, from: first, count: count + 1, in: database)
                 heads.append((level, lane, tasks, count))
             }
             return (heads, nextKeys)
         } completion: { [weak self] (result: Result<([Head], [UTF8Key?]), StorageError>) in
             let arrivals = queue.arrivals.take() ?? []
             guard let self, queues[key] === queue else { return }
+            guard queue.generation == generation else { return match(queue) }
             switch result {
             case .success(let (heads, nextKeys)):
                 for (place, head) in heads.enumerated() {
@@ -133,7 +135,7 @@ extension TaskDispatcher {
 
     private func take(_ stored: StoredTask, into queue: TaskQueue) {
         let run = stored.position.run
-        guard entries[stored.task] == nil,
+        guard entries[stored.task] == nil, destination(of: stored) == queue.key,
             isUncached(run) || engine.run(run)?.waitingTask(stored.task)?.sharesLane(with: stored) == true
         else { return }
         keep(.init(stored.task, stored), in: queue)

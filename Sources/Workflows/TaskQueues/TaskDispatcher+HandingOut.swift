@@ -31,8 +31,8 @@ extension TaskDispatcher {
         // The entry refuses a task that is out of date, and has brought its run into memory by then.
         let run = entry.stored.position.run
         guard let task = isUncached(run) ? entry.stored : engine.run(run)?.waitingTask(entry.task) else { return false }
-        guard task.sharesLane(with: entry.stored) else {
-            enqueue(entry.task)
+        guard task.sharesLane(with: entry.stored), destination(of: task).version == poller.version else {
+            enqueueAgain(entry, mayStick: !poller.isSticky)
             return false
         }
         let (requestID, eventID) = (requestID(for: poller), task.position.scheduledEventID)
@@ -42,12 +42,12 @@ extension TaskDispatcher {
                 .init(
                     run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
                     requestID: requestID,
-                    isFromStickyQueue: poller.isSticky))
+                    isFromStickyQueue: poller.isSticky, version: poller.version.text))
             : .startActivity(
                 .init(
                     run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
                     requestID: requestID,
-                    taskQueue: task.queue.name))
+                    taskQueue: task.queue.name, version: poller.version.text))
         propose(command, requestID, for: poller, release: promise(task)) { [weak self] isKnown in
             guard let self else { return }
             if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
@@ -116,7 +116,7 @@ extension TaskDispatcher {
     private func withoutOvertaking(_ command: ExecutionCommand, in name: String) -> ExecutionCommand {
         func overtakes(_ queue: Temporal.TaskQueue?, _ kind: TaskQueueKey.Kind, _ priority: TaskPriority) -> Bool {
             let key = TaskQueueKey(engine.namespaces[name]?.number ?? .max, name: queue?.name ?? "", kind: kind)
-            return queues[key]?.hasTasks(moreUrgentThan: priority.level) == true
+            return versions(of: key).contains { $0.hasTasks(moreUrgentThan: priority.level) }
         }
         switch command {
         case .start(var start) where start.request.requestEagerExecution:
@@ -143,14 +143,16 @@ extension TaskDispatcher {
         guard isLeading, let namespace = engine.namespaces[name]?.number else { return [] }
         func workflowTask(of run: Execution?) -> [TaskQueueKey] {
             guard let run, run.isRunning, run.kind == .workflow, run.state.workflowTask == nil else { return [] }
-            return [stickyQueue(of: run) ?? run.workflowQueue]
+            return [stickyQueue(of: run) ?? run.routedWorkflowQueue]
         }
         let keys: [TaskQueueKey]
         switch command {
         case .start(let start) where !start.request.requestEagerExecution:
-            keys = [TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .workflow)]
+            let key = TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .workflow)
+            keys = [destination(key, TaskRoute(workflowID: start.request.workflowID, in: name))]
         case .startStandaloneActivity(let start) where start.request.startDelay.milliseconds == 0:
-            keys = [TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .activity)]
+            let key = TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .activity)
+            keys = [destination(key, TaskRoute(workflowID: start.request.activityID, in: name))]
         case .signal(let signal):
             let execution = signal.request.workflowExecution
             keys = workflowTask(
@@ -164,7 +166,9 @@ extension TaskDispatcher {
         case .endNexusAttempt(let end): keys = workflowTask(of: engine.run(end.run))
         case .completeWorkflowTask(let completion):
             keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
-                TaskQueueKey(namespace, name: $0, kind: .activity)
+                destination(
+                    TaskQueueKey(namespace, name: $0, kind: .activity),
+                    engine.run(completion.token.run)?.route ?? .init())
             }
         default: return []
         }
@@ -172,7 +176,7 @@ extension TaskDispatcher {
             guard let poller = takeFreePoller(of: key) else { return nil }
             let offer = TaskOffer(
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
-                identity: poller.identity, requestID: requestID(for: poller))
+                identity: poller.identity, requestID: requestID(for: poller), version: poller.version.text)
             offered[offer.requestID] = .waiting(poller)
             (poller.isOffered, poller.isReclaiming) = (true, false)
             return offer

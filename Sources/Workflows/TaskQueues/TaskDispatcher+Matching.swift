@@ -22,7 +22,8 @@ extension TaskDispatcher {
         queue.timer?.cancel()
         queue.timer = nil
         guard wakeAt < .max else { return }
-        queue.timer = node.clock.schedule(after: wakeAt - min(wakeAt, now)) { [weak self, weak queue] in
+        queue.timer = node.clock.schedule(after: wakeAt - min(wakeAt, now) + delay(of: queue)) {
+            [weak self, weak queue] in
             if let queue { self?.match(queue) }
         }
     }
@@ -76,14 +77,17 @@ extension TaskDispatcher {
     }
 
     private func spend(_ priority: TaskPriority, of queue: TaskQueue) {
-        queue.rate.spend(now: now)
+        queue.servedAt = now
+        queue.rate.spend(now: queue.servedAt)
         guard let rate = queue.settings?.tasksPerSecondPerKey else { return }
         queue.keyRates.spend(priority.fairnessKey, perSecond: rate * queue.weight(of: priority), now: now)
     }
 
     /// The task counts for the limits of its queue until the returned function is called.
     func promise(_ task: StoredTask) -> (() -> Void)? {
-        guard let queue = queues[task.queue], queue.settings?.isLimited == true || queue.key.kind == .admission else {
+        guard let queue = queues[destination(of: task)],
+            queue.settings?.isLimited == true || queue.key.kind == .admission
+        else {
             return nil
         }
         queue.promised.add(1, to: task.priority.fairnessKey)
@@ -91,11 +95,13 @@ extension TaskDispatcher {
     }
 
     func followSettings(of key: TaskQueueKey) {
-        guard let queue = queues[key] else { return }
-        let settings = engine.settings(of: key)
-        if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey { queue.keyRates = KeyRates() }
-        queue.settings = settings
-        match(queue)
+        let (settings, all) = (engine.settings(of: key), versions(of: key))
+        for queue in all {
+            if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey { queue.keyRates = KeyRates() }
+            queue.settings = settings
+        }
+        // A free slot goes to the version that has waited longest.
+        for queue in all.count > 1 ? all.ordered(by: { $0.servedAt < $1.servedAt }) : all { match(queue) }
     }
 
     // MARK: - Runs that wait for a limit

@@ -14,29 +14,40 @@ extension TaskDispatcher {
     /// The names in the leader's report on polled task queues.
     private static let reportByteCountMax = 1 << 20
 
+    /// The workers of a former leader may take a while to poll again.
+    var knowsPollers: Bool { isFirstLeader || now >= group.leadingSince + .milliseconds(Self.workerlessMilliseconds) }
+
     func pollers(detailing namespace: Namespace.Number?) -> GetPollersResponse {
         let (span, milliseconds) = (Nanoseconds.milliseconds(Self.workerlessMilliseconds), group.milliseconds)
-        // The workers of a former leader may take that long to poll again.
-        var response = GetPollersResponse(
-            isComplete: isFirstLeader || now >= group.leadingSince + span, nowMilliseconds: milliseconds)
+        var response = GetPollersResponse(isComplete: knowsPollers, nowMilliseconds: milliseconds)
         var (nameByteCount, identityByteCount) = (0, 0)
-        let polled = queues.values.filter { !$0.isSticky && isPolled($0.key, within: span) }
-        for queue in polled.prefix(Self.reportedQueueCountMax) where nameByteCount < Self.reportByteCountMax {
+        let polled = Dictionary(grouping: queues.values.filter { !$0.isSticky && isPolled($0.key, within: span) }) {
+            $0.key.of(.unversioned)
+        }
+        for (key, versions) in polled.prefix(Self.reportedQueueCountMax) where nameByteCount < Self.reportByteCountMax {
+            let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key, $0.value) } }) { max($0, $1) }
             var report = QueueReport(
-                name: queue.key.name, isForActivities: queue.key.kind == .activity,
-                holdsTasksBack: queue.settings?.holdsTasksBack == true || queue.rate.perSecond != nil,
-                workerCount: UInt32(queue.identities.values.count { now < $0 + span }))
+                name: key.name, isForActivities: key.kind == .activity,
+                holdsTasksBack: versions.contains { $0.settings?.holdsTasksBack == true || $0.rate.perSecond != nil },
+                workerCount: UInt32(identities.values.count { now < $0 + span }))
+            let routed = routing(of: key).map { routing in
+                QueueVersions(
+                    members: routing.members.map(\.text), polled: versions.map(\.key.version).ordered().map(\.text),
+                    current: routing.current.text, isRamping: routing.ramping != nil,
+                    ramping: routing.ramping?.text ?? "", percentage: Double(routing.percentage))
+            }
+            nameByteCount += routed?.members.reduce(0) { $0 + 2 * $1.utf8.count } ?? 0
             nameByteCount += report.name.utf8.count
-            if queue.key.namespace == namespace, identityByteCount < Self.reportByteCountMax {
-                report.dispatchRate = Double(queue.dispatched.perSecond(now: now))
-                report.pollers = queue.identities.filter { now < $0.value + span }.ordered { $0.key < $1.key }
+            if key.namespace == namespace, identityByteCount < Self.reportByteCountMax {
+                report.dispatchRate = versions.reduce(0) { $0 + Double($1.dispatched.perSecond(now: now)) }
+                report.pollers = identities.filter { now < $0.value + span }.ordered { $0.key < $1.key }
                     .prefix(Self.reportedPollerCountMax).map {
                         QueuePoller(
                             identity: $0.key, lastPollMilliseconds: milliseconds - Int64((now - $0.value) / 1_000_000))
                     }
                 identityByteCount += report.pollers.reduce(0) { $0 + 16 + $1.identity.utf8.count }
             }
-            response.queues.append(PolledQueue(namespaceNumber: queue.key.namespace, report: report))
+            response.queues.append(PolledQueue(namespaceNumber: key.namespace, report: report, versions: routed))
         }
         if response.queues.count < polled.count { response.isComplete = false }
         response.queues = response.queues.ordered {

@@ -18,7 +18,7 @@ final class TaskDispatcher {
     /// Queues to check on the next tick: sticky queues with tasks, and queues in which a task's proposal failed.
     var watched: Set<TaskQueueKey> = []
     /// A queue that is not among `queues` has no tasks.
-    private(set) var knowsAllQueues = false
+    var knowsAllQueues = false
     /// The cluster has had no other leader, and no runs before this one.
     private(set) var isFirstLeader: Bool
     private var sweepAt: Nanoseconds = 0
@@ -113,6 +113,7 @@ final class TaskDispatcher {
             case .queueChanged(let namespace, let kind, let name):
                 followSettings(
                     of: TaskQueueKey(namespace, name: name, kind: .init(rawValue: kind.rawValue) ?? .workflow))
+            case .routingChanged(let namespace, let names): followRouting(of: names, in: namespace)
             case .changed(let index): queries.runChanged(index)
             case .queriesAnswered(_, let results): queries.answer(results)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
@@ -135,7 +136,7 @@ final class TaskDispatcher {
     /// - Parameter mayStick: the worker that has the run in its cache comes first, for as long as it has asked.
     func enqueue(_ task: QueuedTask, _ stored: StoredTask, of run: Execution, mayStick: Bool, isFirst: Bool = false) {
         guard mayStick, let sticky = stickyQueue(of: run) else {
-            return add(.init(task, stored), to: stored.queue, isFirst: isFirst)
+            return add(.init(task, stored), to: destination(of: stored), isFirst: isFirst)
         }
         let asked = run.state.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
         let timeout = asked > 0 ? UInt64(min(asked, 86_400_000)) : node.limits.node.stickyTaskMilliseconds
@@ -149,7 +150,8 @@ final class TaskDispatcher {
         guard isUncached(entry.stored.position.run) else {
             return enqueue(entry.task, mayStick: mayStick, isFirst: isFirst)
         }
-        if entries[entry.task] == nil { add(.init(entry.task, entry.stored), to: entry.stored.queue, isFirst: isFirst) }
+        guard entries[entry.task] == nil else { return }
+        add(.init(entry.task, entry.stored), to: destination(of: entry.stored), isFirst: isFirst)
     }
 
     /// Whether only the store knows the run.
@@ -158,20 +160,21 @@ final class TaskDispatcher {
     /// The queue of the worker that has the run in its cache, as long as that worker polls and no more urgent task waits for it.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
         guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty,
-            entries.isEmpty || queues[run.workflowQueue]?.hasTasks(moreUrgentThan: run.priority().level) != true
+            entries.isEmpty || queues[run.routedWorkflowQueue]?.hasTasks(moreUrgentThan: run.priority().level) != true
         else { return nil }
         let key = TaskQueueKey(run.state.namespace, name: name, kind: .workflow)
-        return isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds)) ? key : nil
+        let isPolled = isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds))
+        return isPolled && queues[key]?.stickyVersion == run.workflowVersion ? key : nil
     }
 
     func isPolled(_ key: TaskQueueKey, within span: Nanoseconds) -> Bool {
-        guard let queue = queues[key], queue.polledAt > 0 else { return false }
-        return !queue.pollers.isEmpty || now < queue.polledAt + span
+        queues[key]?.isPolled(within: span, now: now) == true
     }
 
     func queue(_ key: TaskQueueKey) -> TaskQueue {
         if let queue = queues[key] { return queue }
         let queue = TaskQueue(key, isUnread: !knowsAllQueues)
+        if let other = versions(of: key).first { queue.rates = other.rates }
         queue.settings = engine.settings(of: key)
         queues[key] = queue
         return queue
@@ -314,7 +317,7 @@ final class TaskDispatcher {
     func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
         guard !workerKey.isEmpty else { return }
         for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }
-        for queue in keys.compactMap({ queues[$0] }) {
+        for queue in keys.flatMap(versions) {
             for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
             if !queue.pollers.contains(where: { $0.identity == identity }) { queue.forgetPoller(identity) }
         }

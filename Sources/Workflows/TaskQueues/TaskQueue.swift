@@ -16,6 +16,8 @@ struct TaskQueueKey: Hashable, Comparable {
     let namespace: Namespace.Number
     private let bytes: UTF8Key
     let kind: Kind
+    /// Of the workers that poll it. The queue of one worker has none.
+    private(set) var version = WorkerVersion.unversioned
 
     init(_ namespace: Namespace.Number, name: String, kind: Kind) {
         self.namespace = namespace
@@ -25,8 +27,15 @@ struct TaskQueueKey: Hashable, Comparable {
 
     var name: String { bytes.text }
 
+    func of(_ version: WorkerVersion) -> Self {
+        var key = self
+        key.version = version
+        return key
+    }
+
     static func < (one: Self, other: Self) -> Bool {
-        (one.namespace, one.bytes, one.kind.rawValue) < (other.namespace, other.bytes, other.kind.rawValue)
+        (one.namespace, one.bytes, one.kind.rawValue, one.version)
+            < (other.namespace, other.bytes, other.kind.rawValue, other.version)
     }
 }
 
@@ -62,6 +71,7 @@ final class Poller {
     let workerKey: String
     /// It polls the queue of its own, for runs that it has in its cache.
     let isSticky: Bool
+    let version: WorkerVersion
     var timer: (any ScheduledTimer)?
     /// It has waited for as long as it wanted to, while it was about to get a task.
     var isOverdue = false
@@ -70,9 +80,13 @@ final class Poller {
     /// It is to get a task again. That task lacks the events since its first hand-out, so no query may travel with it.
     var isReclaiming = false
 
-    init(call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool) {
+    init(
+        call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool,
+        version: WorkerVersion = .unversioned
+    ) {
         self.call = call
-        self.key = key
+        self.key = isSticky ? key : key.of(version)
+        self.version = version
         self.identity = identity
         self.workerKey = workerKey
         self.isSticky = isSticky
@@ -110,8 +124,13 @@ final class TaskQueue {
     var arrivals: [StoredTask]?
     /// No search for further fairness keys begins earlier.
     var searchAt: Nanoseconds = 0
-    var settings: QueueSettings? { didSet { rate.configured = settings?.tasksPerSecond } }
-    var keyRates = KeyRates()
+    var settings: QueueSettings? { didSet { rates.whole.configured = settings?.tasksPerSecond } }
+    /// All versions of a task queue have the same ones.
+    var rates = QueueRates()
+    /// When a task last left.
+    var servedAt: Nanoseconds = 0
+    /// How often it has forgotten its tasks. A read of the store that began earlier is void.
+    private(set) var generation = 0
     /// Tasks of a limited queue whose hand-outs are proposed, by their fairness keys.
     var promised: [UTF8Key: Int] = [:]
     private(set) var pollers: Deque<Poller> = []
@@ -120,7 +139,8 @@ final class TaskQueue {
     private(set) var identities: [String: Nanoseconds] = [:]
     /// It is the queue of one worker.
     private(set) var isSticky = false
-    var rate = RateLimit()
+    /// Of that worker.
+    private(set) var stickyVersion = WorkerVersion.unversioned
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
     var added = RecentRate()
@@ -133,6 +153,16 @@ final class TaskQueue {
     init(_ key: TaskQueueKey, isUnread: Bool = false) {
         self.key = key
         levels = TaskPriority.levels.map { isUnread ? PriorityLevel($0, isUnread: true) : nil }
+    }
+
+    var rate: RateLimit {
+        get { rates.whole }
+        _modify { yield &rates.whole }
+    }
+
+    var keyRates: KeyRates {
+        get { rates.ofKeys }
+        _modify { yield &rates.ofKeys }
     }
 
     /// Somebody takes its tasks.
@@ -195,10 +225,16 @@ final class TaskQueue {
         if lane.isEmpty { level.remove(lane) }
     }
 
+    /// For a queue without tasks in memory: the store is read again from its beginning.
+    func forgetTasks() {
+        levels = TaskPriority.levels.map { PriorityLevel($0, isUnread: true) }
+        generation += 1
+    }
+
     /// Of the tasks in memory.
-    var backlog: Backlog {
-        entries.reduce(into: Backlog()) {
-            $0.add(level: $1.stored.priority.level, dueMilliseconds: $1.stored.position.dueMilliseconds)
+    func count(into backlog: inout Backlog) {
+        for task in entries.lazy.map(\.stored) {
+            backlog.add(level: task.priority.level, dueMilliseconds: task.position.dueMilliseconds)
         }
     }
 
@@ -207,8 +243,13 @@ final class TaskQueue {
     func add(_ poller: Poller, now: Nanoseconds) {
         pollers.append(poller)
         (polledAt, isSticky) = (now, poller.isSticky)
+        if isSticky { stickyVersion = poller.version }
         if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
         identities[poller.identity] = now
+    }
+
+    func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
+        polledAt > 0 && (!pollers.isEmpty || now() < polledAt + span)
     }
 
     /// One that did not get the task that it was to get is the next again.

@@ -8,7 +8,7 @@ import RaftoralTransport
 
 // What callers hear of a refusal. SDKs choose their type of error, and whether to repeat the call, by the status and the details.
 extension ExecutionRejection {
-    func fail(_ call: any ServiceCall) { call.fail(failure.status, details: failure.details) }
+    package func fail(_ call: any ServiceCall) { call.fail(failure.status, details: failure.details) }
 
     var failure: (status: GRPCStatus, details: StatusDetails?) {
         switch self {
@@ -49,6 +49,7 @@ extension ExecutionRejection {
         case .closing:
             Self.exhausted("workflow operation can not be applied because workflow is closing", .busyWorkflow)
         case .precondition(let reason): (GRPCStatus(.failedPrecondition, reason), nil)
+        case .exists(let reason): (GRPCStatus(.alreadyExists, reason), nil)
         case .notReady(let reason):
             (
                 GRPCStatus(.failedPrecondition, reason),

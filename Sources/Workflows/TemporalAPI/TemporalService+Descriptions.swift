@@ -27,7 +27,9 @@ extension Execution {
             historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
             executionDuration: isRunning
                 ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
-            rootExecution: root, firstRunID: state.firstRunID, priority: request.priority)
+            rootExecution: root, firstRunID: state.firstRunID, priority: request.priority,
+            versioningInfo: state.versioning?.info?.encoded() ?? [],
+            workerDeploymentName: WorkerVersion(state.versioning?.version ?? "").deployment)
     }
 
     /// Heartbeat details and failures are left out once they would make the answer too large.

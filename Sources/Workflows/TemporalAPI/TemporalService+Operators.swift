@@ -7,6 +7,8 @@ import RaftoralTemporalMessages
 extension TemporalService {
     func resetWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.ResetWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
+        guard call.accept(unless: Validation.operations(afterReset: request.postResetOperations)) else { return }
+        guard request.postResetOperations.isEmpty || hasDeployments(call) else { return }
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         workflows.read(for: call) { _ in

@@ -12,24 +12,17 @@ extension TemporalService {
         if request.versions?.buildIDs.contains(where: { !$0.isEmpty }) == true {
             return call.fail(
                 .unimplemented,
-                "Raftoral has no worker versioning yet, so a task queue has no build ids: see docs/temporal/temporal.md"
+                "Raftoral has no versioning by build ids: describe a version of a worker deployment instead"
             )
         }
         let types =
             request.apiMode != .enhanced
             ? [request.taskQueueType]
             : request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
-        var queues = types.prefix(8).map { QueueDescription(name, in: namespaceNumber, $0, workflows) }
-        let unread = queues.map { $0.isInMemory ? nil : $0.queue.key }
-        guard unread.contains(where: { $0 != nil }) else { return describe(queues, call, request) }
-        runs.scan(for: call) { database throws(StorageError) in
-            try unread.map { key throws(StorageError) in
-                try key.map { key throws(StorageError) in try StoredTask.backlog(of: key, in: database) }
-            }
-        } completion: { backlogs in
-            for (place, backlog) in backlogs.enumerated() { if let backlog { queues[place].backlog = backlog } }
-            describe(queues, call, request)
+        let queues = types.prefix(8).map {
+            QueueDescription(TaskQueueKey(namespaceNumber, name: name, type: $0), $0, workflows)
         }
+        workflows.countBacklogs(of: queues, for: call) { describe($0, call, request) }
     }
 
     private func describe(
@@ -40,12 +33,12 @@ extension TemporalService {
                 Temporal.DescribeTaskQueueResponse(
                     pollers: queue.pollers, stats: queue.stats,
                     taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
-                    versioningInfo: .init(currentVersion: "__unversioned__", updateTime: .never),
+                    versioningInfo: .init(queue.routing),
                     config: request.reportConfig ? queue.queue.settings?.config : nil,
                     effectiveRateLimit: queue.rateLimit,
                     statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))
         }
-        // All workers are without a version, and new workflows reach them.
+        // No worker has a version by build ids, so one entry has them all.
         var version = Temporal.TaskQueueVersionInfo(
             taskReachability: request.reportTaskReachability ? .reachable : .unspecified)
         for queue in queues {
@@ -56,9 +49,35 @@ extension TemporalService {
     }
 }
 
-private struct QueueDescription {
+extension Workflows {
+    /// Has the store count the tasks that memory lacks.
+    func countBacklogs(
+        of queues: [QueueDescription], for call: any ServiceCall, completion: @escaping ([QueueDescription]) -> Void
+    ) {
+        let unread = queues.map { $0.isInMemory ? nil : (key: $0.queue.key, filter: $0.filter) }
+        guard unread.contains(where: { $0 != nil }) else { return completion(queues) }
+        runs.scan(for: call) { database throws(StorageError) in
+            try unread.map { queue throws(StorageError) in
+                try queue.map { queue throws(StorageError) in
+                    try StoredTask.backlog(of: queue.key, queue.filter, in: database)
+                }
+            }
+        } completion: { backlogs in
+            var queues = queues
+            for (place, backlog) in backlogs.enumerated() { if let backlog { queues[place].backlog = backlog } }
+            completion(queues)
+        }
+    }
+}
+
+struct QueueDescription {
     let type: Temporal.TaskQueueType
     let queue: TaskQueue
+    /// Those in memory whose workers and rates it covers.
+    private let versions: [TaskQueue]
+    /// Nil: it covers all versions.
+    let filter: VersionFilter?
+    let routing: QueueRouting?
     var backlog: Backlog
     /// False: the store has to count the tasks.
     let isInMemory: Bool
@@ -66,28 +85,40 @@ private struct QueueDescription {
     /// By the cluster's time.
     private let milliseconds: Int64
 
-    init(_ name: String, in namespace: Namespace.Number, _ type: Temporal.TaskQueueType, _ workflows: Workflows) {
+    init(_ key: TaskQueueKey, _ type: Temporal.TaskQueueType, _ workflows: Workflows, isOfAllVersions: Bool = true) {
         let dispatcher = workflows.dispatcher
-        let nexus = type == .nexus ? workflows.nexus.queues.queues[NexusQueues.key(namespace, name: name)] : nil
-        let key = TaskQueueKey(namespace, name: name, kind: type == .activity ? .activity : .workflow)
-        let known = type == .nexus ? nexus?.workers ?? TaskQueue(key) : dispatcher.queues[key]
-        (self.type, queue) = (type, known ?? TaskQueue(key))
-        if known == nil { queue.settings = dispatcher.engine.settings(of: key) }
-        (backlog, isInMemory) = (
-            nexus?.backlog ?? queue.backlog, known.map { !$0.hasUnread } ?? dispatcher.knowsAllQueues
-        )
+        routing = workflows.engine.namespaces[number: key.namespace]?.routing(
+            of: key.name, type == .unspecified ? .workflow : type)
+        let keys = [key] + (isOfAllVersions ? routing?.members.map(key.of) ?? [] : [])
+        let nexus = type == .nexus ? keys.compactMap { workflows.nexus.queues.queues[$0] } : []
+        versions = type == .nexus ? nexus.map(\.workers) : keys.compactMap { dispatcher.queues[$0] }
+        (self.type, queue) = (type, versions.first ?? TaskQueue(key))
+        if versions.isEmpty, type != .nexus { queue.settings = dispatcher.engine.settings(of: key) }
+        filter = isOfAllVersions ? nil : VersionFilter(key, routing)
+        backlog = Backlog()
+        for queue in versions { queue.count(into: &backlog) }
+        for queue in nexus { queue.count(into: &backlog) }
+        isInMemory =
+            type == .nexus
+            || !versions.contains(where: \.hasUnread) && (versions.count == keys.count || dispatcher.knowsAllQueues)
         now = dispatcher.now
         milliseconds = dispatcher.group.milliseconds
-        queue.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory))
+        for version in versions { version.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory)) }
     }
 
     private var ratePerSecond: Double { queue.rate.perSecond ?? RateLimit.unlimited }
 
     var pollers: [Temporal.PollerInfo] {
-        queue.identities.ordered { $0.key < $1.key }.map { identity, time in
-            Temporal.PollerInfo(
-                lastAccessTime: Temporal.Timestamp(milliseconds: milliseconds - Int64((now - time) / 1_000_000)),
-                identity: identity, ratePerSecond: ratePerSecond)
+        versions.flatMap { queue in
+            let options = queue.key.version.message.map {
+                Temporal.WorkerDeploymentOptions(
+                    deploymentName: $0.deploymentName, buildID: $0.buildID, workerVersioningMode: .versioned)
+            }
+            return queue.identities.ordered { $0.key < $1.key }.map { identity, time in
+                Temporal.PollerInfo(
+                    lastAccessTime: Temporal.Timestamp(milliseconds: milliseconds - Int64((now - time) / 1_000_000)),
+                    identity: identity, ratePerSecond: ratePerSecond, deploymentOptions: options)
+            }
         }
     }
 
@@ -104,7 +135,8 @@ private struct QueueDescription {
     var stats: Temporal.TaskQueueStats {
         .init(
             approximateBacklogCount: backlog.all.count, approximateBacklogAge: age(of: backlog.all),
-            tasksAddRate: queue.added.perSecond(now: now), tasksDispatchRate: queue.dispatched.perSecond(now: now))
+            tasksAddRate: versions.reduce(0) { $0 + $1.added.perSecond(now: now) },
+            tasksDispatchRate: versions.reduce(0) { $0 + $1.dispatched.perSecond(now: now) })
     }
 
     var statsByPriority: [Int32: Temporal.TaskQueueStats] {

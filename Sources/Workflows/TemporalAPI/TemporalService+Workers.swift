@@ -8,18 +8,25 @@ extension TemporalService {
 
     func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
         let name = request.taskQueue?.name ?? ""
-        dispatcher.poll(
-            Poller(
-                call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .workflow), identity: request.identity,
-                workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky))
+        let poller = Poller(
+            call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .workflow), identity: request.identity,
+            workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky,
+            version: WorkerVersion(options: request.deploymentOptions))
+        join(poller, .workflow, request.deploymentOptions, request.workerVersionCapabilities) {
+            dispatcher.poll(poller)
+        }
     }
 
     func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
         let name = request.taskQueue?.name ?? ""
         let poller = Poller(
             call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .activity), identity: request.identity,
-            workerKey: request.workerInstanceKey, isSticky: false)
-        dispatcher.poll(poller, ratePerSecond: request.taskQueueMetadata?.maxTasksPerSecond?.value)
+            workerKey: request.workerInstanceKey, isSticky: false,
+            version: WorkerVersion(options: request.deploymentOptions))
+        let rate = request.taskQueueMetadata?.maxTasksPerSecond?.value
+        join(poller, .activity, request.deploymentOptions, request.workerVersionCapabilities) {
+            dispatcher.poll(poller, ratePerSecond: rate)
+        }
     }
 
     /// False: the poll has its answer.

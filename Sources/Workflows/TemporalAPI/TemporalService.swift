@@ -82,6 +82,7 @@ struct TemporalService {
                 propose(start, for: call, completion: completion)
             }
         }
+        guard start.request.versioningOverride.isEmpty || hasDeployments(call) else { return }
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
         guard engine.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
@@ -230,7 +231,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest {
             memo: memo,
             searchAttributes: searchAttributes, header: header, workflowStartDelay: workflowStartDelay,
             workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority,
-            links: links)
+            links: links, versioningOverride: versioningOverride)
     }
 
     fileprivate var signal: Temporal.SignalWorkflowExecutionRequest {
@@ -242,7 +243,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest {
 
 extension ServiceCall {
     /// For a call about one run. False: it has failed.
-    func accept(_ execution: Temporal.WorkflowExecution?) -> Bool {
+    package func accept(_ execution: Temporal.WorkflowExecution?) -> Bool {
         let isNamed = execution.map { !$0.workflowID.isEmpty || !$0.runID.isEmpty } ?? false
         return accept(unless: isNamed ? nil : "WorkflowId is not set on request.")
     }

@@ -35,6 +35,7 @@ typedef struct Raftoral__QueuePoller Raftoral__QueuePoller;
 typedef struct Raftoral__GetPollersRequest Raftoral__GetPollersRequest;
 typedef struct Raftoral__GetPollersResponse Raftoral__GetPollersResponse;
 typedef struct Raftoral__PolledQueue Raftoral__PolledQueue;
+typedef struct Raftoral__QueueVersions Raftoral__QueueVersions;
 typedef struct Raftoral__GetNodeReportRequest Raftoral__GetNodeReportRequest;
 typedef struct Raftoral__GetNodeReportResponse Raftoral__GetNodeReportResponse;
 
@@ -580,10 +581,40 @@ struct  Raftoral__PolledQueue
    * without what the state store has
    */
   Raftoral__QueueReport *report;
+  /*
+   * none: no version of a worker deployment has the queue
+   */
+  Raftoral__QueueVersions *versions;
 };
 #define RAFTORAL__POLLED_QUEUE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__polled_queue__descriptor) \
-    , 0, NULL }
+    , 0, NULL, NULL }
+
+
+/*
+ * Where the tasks of a queue go. A version is written `deployment.build`; the empty text stands for workers without one.
+ */
+struct  Raftoral__QueueVersions
+{
+  ProtobufCMessage base;
+  /*
+   * the versions that have the queue
+   */
+  size_t n_members;
+  char **members;
+  /*
+   * the versions that have workers
+   */
+  size_t n_polled;
+  char **polled;
+  char *current;
+  protobuf_c_boolean is_ramping;
+  char *ramping;
+  double percentage;
+};
+#define RAFTORAL__QUEUE_VERSIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__queue_versions__descriptor) \
+    , 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__GetNodeReportRequest
@@ -990,6 +1021,25 @@ Raftoral__PolledQueue *
 void   raftoral__polled_queue__free_unpacked
                      (Raftoral__PolledQueue *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__QueueVersions methods */
+void   raftoral__queue_versions__init
+                     (Raftoral__QueueVersions         *message);
+size_t raftoral__queue_versions__get_packed_size
+                     (const Raftoral__QueueVersions   *message);
+size_t raftoral__queue_versions__pack
+                     (const Raftoral__QueueVersions   *message,
+                      uint8_t             *out);
+size_t raftoral__queue_versions__pack_to_buffer
+                     (const Raftoral__QueueVersions   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__QueueVersions *
+       raftoral__queue_versions__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__queue_versions__free_unpacked
+                     (Raftoral__QueueVersions *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__GetNodeReportRequest methods */
 void   raftoral__get_node_report_request__init
                      (Raftoral__GetNodeReportRequest         *message);
@@ -1090,6 +1140,9 @@ typedef void (*Raftoral__GetPollersResponse_Closure)
 typedef void (*Raftoral__PolledQueue_Closure)
                  (const Raftoral__PolledQueue *message,
                   void *closure_data);
+typedef void (*Raftoral__QueueVersions_Closure)
+                 (const Raftoral__QueueVersions *message,
+                  void *closure_data);
 typedef void (*Raftoral__GetNodeReportRequest_Closure)
                  (const Raftoral__GetNodeReportRequest *message,
                   void *closure_data);
@@ -1181,6 +1234,7 @@ extern const ProtobufCMessageDescriptor raftoral__queue_poller__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_pollers_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_pollers_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__polled_queue__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__queue_versions__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor;

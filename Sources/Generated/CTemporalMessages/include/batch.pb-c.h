@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "activity.pb-c.h"
 #include "common.pb-c.h"
 #include "enums.pb-c.h"
+#include "workflow.pb-c.h"
 
 typedef struct Temporal__Api__Batch__V1__BatchOperationInfo Temporal__Api__Batch__V1__BatchOperationInfo;
 typedef struct Temporal__Api__Batch__V1__BatchOperationTermination Temporal__Api__Batch__V1__BatchOperationTermination;
@@ -27,6 +28,7 @@ typedef struct Temporal__Api__Batch__V1__BatchOperationSignal Temporal__Api__Bat
 typedef struct Temporal__Api__Batch__V1__BatchOperationCancellation Temporal__Api__Batch__V1__BatchOperationCancellation;
 typedef struct Temporal__Api__Batch__V1__BatchOperationDeletion Temporal__Api__Batch__V1__BatchOperationDeletion;
 typedef struct Temporal__Api__Batch__V1__BatchOperationReset Temporal__Api__Batch__V1__BatchOperationReset;
+typedef struct Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions;
 typedef struct Temporal__Api__Batch__V1__BatchOperationUnpauseActivities Temporal__Api__Batch__V1__BatchOperationUnpauseActivities;
 typedef struct Temporal__Api__Batch__V1__BatchOperationResetActivities Temporal__Api__Batch__V1__BatchOperationResetActivities;
 typedef struct Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions;
@@ -133,10 +135,24 @@ struct  Temporal__Api__Batch__V1__BatchOperationReset
   Temporal__Api__Enums__V1__ResetReapplyType reset_reapply_type;
   char *identity;
   Temporal__Api__Common__V1__ResetOptions *options;
+  size_t n_post_reset_operations;
+  Temporal__Api__Workflow__V1__PostResetOperation **post_reset_operations;
 };
 #define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_RESET__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_reset__descriptor) \
-    , TEMPORAL__API__ENUMS__V1__RESET_TYPE__RESET_TYPE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL }
+    , TEMPORAL__API__ENUMS__V1__RESET_TYPE__RESET_TYPE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL }
+
+
+struct  Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions
+{
+  ProtobufCMessage base;
+  char *identity;
+  Temporal__Api__Workflow__V1__WorkflowExecutionOptions *workflow_execution_options;
+  Temporal__Api__Common__V1__FieldMask *update_mask;
+};
+#define TEMPORAL__API__BATCH__V1__BATCH_OPERATION_UPDATE_WORKFLOW_EXECUTION_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, NULL }
 
 
 typedef enum {
@@ -386,6 +402,25 @@ Temporal__Api__Batch__V1__BatchOperationReset *
 void   temporal__api__batch__v1__batch_operation_reset__free_unpacked
                      (Temporal__Api__Batch__V1__BatchOperationReset *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions methods */
+void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__init
+                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions         *message);
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__get_packed_size
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message);
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message,
+                      uint8_t             *out);
+size_t temporal__api__batch__v1__batch_operation_update_workflow_execution_options__pack_to_buffer
+                     (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *
+       temporal__api__batch__v1__batch_operation_update_workflow_execution_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__batch__v1__batch_operation_update_workflow_execution_options__free_unpacked
+                     (Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Batch__V1__BatchOperationUnpauseActivities methods */
 void   temporal__api__batch__v1__batch_operation_unpause_activities__init
                      (Temporal__Api__Batch__V1__BatchOperationUnpauseActivities         *message);
@@ -472,6 +507,9 @@ typedef void (*Temporal__Api__Batch__V1__BatchOperationDeletion_Closure)
 typedef void (*Temporal__Api__Batch__V1__BatchOperationReset_Closure)
                  (const Temporal__Api__Batch__V1__BatchOperationReset *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions_Closure)
+                 (const Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Batch__V1__BatchOperationUnpauseActivities_Closure)
                  (const Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *message,
                   void *closure_data);
@@ -496,6 +534,7 @@ extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operatio
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_cancellation__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_deletion__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_reset__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_update_workflow_execution_options__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_unpause_activities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_reset_activities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__batch__v1__batch_operation_update_activity_options__descriptor;

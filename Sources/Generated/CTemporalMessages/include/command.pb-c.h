@@ -241,10 +241,11 @@ struct  Temporal__Api__Command__V1__ContinueAsNewWorkflowExecutionCommandAttribu
   Temporal__Api__Common__V1__SearchAttributes *search_attributes;
   protobuf_c_boolean inherit_build_id;
   char *cron_schedule;
+  Temporal__Api__Enums__V1__ContinueAsNewVersioningBehavior initial_versioning_behavior;
 };
 #define TEMPORAL__API__COMMAND__V1__CONTINUE_AS_NEW_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__continue_as_new_workflow_execution_command_attributes__descriptor) \
-    , NULL, NULL, {0,NULL}, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, (char *)protobuf_c_empty_string }
+    , NULL, NULL, {0,NULL}, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED }
 
 
 struct  Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes
@@ -268,10 +269,11 @@ struct  Temporal__Api__Command__V1__StartChildWorkflowExecutionCommandAttributes
   Temporal__Api__Common__V1__SearchAttributes *search_attributes;
   protobuf_c_boolean inherit_build_id;
   ProtobufCBinaryData priority;
+  ProtobufCBinaryData versioning_override;
 };
 #define TEMPORAL__API__COMMAND__V1__START_CHILD_WORKFLOW_EXECUTION_COMMAND_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__start_child_workflow_execution_command_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Command__V1__SignalExternalWorkflowExecutionCommandAttributes

@@ -24,6 +24,7 @@ typedef struct Temporal__Api__Common__V1__FieldMask Temporal__Api__Common__V1__F
 typedef struct Temporal__Api__Common__V1__WorkflowExecution Temporal__Api__Common__V1__WorkflowExecution;
 typedef struct Temporal__Api__Common__V1__WorkflowType Temporal__Api__Common__V1__WorkflowType;
 typedef struct Temporal__Api__Common__V1__ActivityType Temporal__Api__Common__V1__ActivityType;
+typedef struct Temporal__Api__Common__V1__WorkerVersionCapabilities Temporal__Api__Common__V1__WorkerVersionCapabilities;
 typedef struct Temporal__Api__Common__V1__WorkerVersionStamp Temporal__Api__Common__V1__WorkerVersionStamp;
 typedef struct Temporal__Api__Common__V1__Payload Temporal__Api__Common__V1__Payload;
 typedef struct Temporal__Api__Common__V1__Payload__MetadataEntry Temporal__Api__Common__V1__Payload__MetadataEntry;
@@ -151,6 +152,16 @@ struct  Temporal__Api__Common__V1__ActivityType
 #define TEMPORAL__API__COMMON__V1__ACTIVITY_TYPE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__activity_type__descriptor) \
     , (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Common__V1__WorkerVersionCapabilities
+{
+  ProtobufCMessage base;
+  protobuf_c_boolean use_versioning;
+};
+#define TEMPORAL__API__COMMON__V1__WORKER_VERSION_CAPABILITIES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__common__v1__worker_version_capabilities__descriptor) \
+    , 0 }
 
 
 struct  Temporal__Api__Common__V1__WorkerVersionStamp
@@ -617,6 +628,25 @@ Temporal__Api__Common__V1__ActivityType *
 void   temporal__api__common__v1__activity_type__free_unpacked
                      (Temporal__Api__Common__V1__ActivityType *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Common__V1__WorkerVersionCapabilities methods */
+void   temporal__api__common__v1__worker_version_capabilities__init
+                     (Temporal__Api__Common__V1__WorkerVersionCapabilities         *message);
+size_t temporal__api__common__v1__worker_version_capabilities__get_packed_size
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message);
+size_t temporal__api__common__v1__worker_version_capabilities__pack
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message,
+                      uint8_t             *out);
+size_t temporal__api__common__v1__worker_version_capabilities__pack_to_buffer
+                     (const Temporal__Api__Common__V1__WorkerVersionCapabilities   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Common__V1__WorkerVersionCapabilities *
+       temporal__api__common__v1__worker_version_capabilities__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__common__v1__worker_version_capabilities__free_unpacked
+                     (Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
+                      ProtobufCAllocator *allocator);
 /* Temporal__Api__Common__V1__WorkerVersionStamp methods */
 void   temporal__api__common__v1__worker_version_stamp__init
                      (Temporal__Api__Common__V1__WorkerVersionStamp         *message);
@@ -885,6 +915,9 @@ typedef void (*Temporal__Api__Common__V1__WorkflowType_Closure)
 typedef void (*Temporal__Api__Common__V1__ActivityType_Closure)
                  (const Temporal__Api__Common__V1__ActivityType *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Common__V1__WorkerVersionCapabilities_Closure)
+                 (const Temporal__Api__Common__V1__WorkerVersionCapabilities *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Common__V1__WorkerVersionStamp_Closure)
                  (const Temporal__Api__Common__V1__WorkerVersionStamp *message,
                   void *closure_data);
@@ -965,6 +998,7 @@ extern const ProtobufCMessageDescriptor temporal__api__common__v1__field_mask__d
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__workflow_execution__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__workflow_type__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__activity_type__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__common__v1__worker_version_capabilities__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__worker_version_stamp__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__payload__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__common__v1__payload__metadata_entry__descriptor;

@@ -16,6 +16,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 #include "command.pb-c.h"
 #include "common.pb-c.h"
+#include "deploymentcalls.pb-c.h"
 #include "enums.pb-c.h"
 #include "history.pb-c.h"
 #include "operations.pb-c.h"
@@ -23,6 +24,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "standalone.pb-c.h"
 #include "taskqueue.pb-c.h"
 #include "update.pb-c.h"
+#include "versioning.pb-c.h"
 #include "workflow.pb-c.h"
 #include "workflowservice.pb-c.h"
 
@@ -43,6 +45,9 @@ typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue
 typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
 typedef struct Raftoral__Engine__AdmitRun Raftoral__Engine__AdmitRun;
 typedef struct Raftoral__Engine__EndCount Raftoral__Engine__EndCount;
+typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeployment;
+typedef struct Raftoral__Engine__JoinVersion Raftoral__Engine__JoinVersion;
+typedef struct Raftoral__Engine__ChangeRunOptions Raftoral__Engine__ChangeRunOptions;
 typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
 typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
 typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
@@ -177,6 +182,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CANCEL_STANDALONE_ACTIVITY = 71,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TERMINATE_STANDALONE_ACTIVITY = 72,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_STANDALONE_ACTIVITY = 73,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DEPLOYMENT = 60,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RUN_OPTIONS = 61,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CONFIGURE_QUEUE = 40,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_ADMIT = 41,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_COUNT = 42,
@@ -324,6 +331,14 @@ struct  Raftoral__Engine__ExecutionCommand
     /*
      * likewise
      */
+    Raftoral__Engine__ChangeDeployment *deployment;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ChangeRunOptions *run_options;
+    /*
+     * likewise
+     */
     Raftoral__Engine__ConfigureQueue *configure_queue;
     /*
      * likewise
@@ -405,10 +420,14 @@ struct  Raftoral__Engine__TaskOffer
    * names the offer
    */
   char *request_id;
+  /*
+   * of the worker; empty: it has none
+   */
+  char *version;
 };
 #define RAFTORAL__ENGINE__TASK_OFFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_offer__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__StartExecution
@@ -696,6 +715,75 @@ struct  Raftoral__Engine__EndCount
 #define RAFTORAL__ENGINE__END_COUNT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_count__descriptor) \
     , (char *)protobuf_c_empty_string, 0 }
+
+
+typedef enum {
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION__NOT_SET = 0,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_JOIN = 1,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_CREATE = 2,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_DELETE = 3,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_SET_CURRENT = 4,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_SET_RAMPING = 5,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_SET_MANAGER = 6,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_CREATE_VERSION = 7,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_DELETE_VERSION = 8,
+  RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION_SET_METADATA = 9
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION__CASE)
+} Raftoral__Engine__ChangeDeployment__ActionCase;
+
+struct  Raftoral__Engine__ChangeDeployment
+{
+  ProtobufCMessage base;
+  /*
+   * if the deployment is full: versions that may give their place to a new one
+   */
+  size_t n_unpolled_build_ids;
+  char **unpolled_build_ids;
+  Raftoral__Engine__ChangeDeployment__ActionCase action_case;
+  union {
+    Raftoral__Engine__JoinVersion *join;
+    Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *create;
+    Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *delete_;
+    Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *set_current;
+    Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *set_ramping;
+    Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *set_manager;
+    Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *create_version;
+    Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *delete_version;
+    Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *set_metadata;
+  };
+};
+#define RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_deployment__descriptor) \
+    , 0,NULL, RAFTORAL__ENGINE__CHANGE_DEPLOYMENT__ACTION__NOT_SET, {0} }
+
+
+/*
+ * A worker of the version polls the queue for the first time.
+ */
+struct  Raftoral__Engine__JoinVersion
+{
+  ProtobufCMessage base;
+  char *version;
+  Raftoral__Engine__VersionQueue *queue;
+  char *identity;
+};
+#define RAFTORAL__ENGINE__JOIN_VERSION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__join_version__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__Engine__ChangeRunOptions
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *request;
+  /*
+   * not empty: it is for the newest run of this chain
+   */
+  char *first_run_id;
+};
+#define RAFTORAL__ENGINE__CHANGE_RUN_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__change_run_options__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__BatchJob
@@ -1141,10 +1229,14 @@ struct  Raftoral__Engine__StartTask
    * the worker has the run in its cache
    */
   protobuf_c_boolean from_sticky_queue;
+  /*
+   * of the worker; empty: it has none
+   */
+  char *version;
 };
 #define RAFTORAL__ENGINE__START_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_task__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1228,10 +1320,14 @@ struct  Raftoral__Engine__StartActivity
    * that the worker polls; from protocol level 7 on
    */
   char *task_queue;
+  /*
+   * of the worker; empty: it has none
+   */
+  char *version;
 };
 #define RAFTORAL__ENGINE__START_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_activity__descriptor) \
-    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__ReturnActivity
@@ -1349,6 +1445,12 @@ struct  Raftoral__Engine__HistoryPosition
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__history_position__descriptor) \
     , 0, 0 }
 
+
+typedef enum {
+  RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET = 0,
+  RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX_VERSIONING = 60
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__CASE)
+} Raftoral__Engine__ExecutionState__VersioningBoxCase;
 
 typedef enum {
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET = 0,
@@ -1532,6 +1634,10 @@ struct  Raftoral__Engine__ExecutionState
    * from 1, in `reset_points`: the build that has completed the last workflow task
    */
   int32_t build_place;
+  Raftoral__Engine__ExecutionState__VersioningBoxCase versioning_box_case;
+  union {
+    Raftoral__Engine__RunVersioning *versioning;
+  };
   Raftoral__Engine__ExecutionState__StandaloneCase standalone_case;
   union {
     Raftoral__Engine__StandaloneActivity *activity;
@@ -1539,7 +1645,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2201,6 +2307,63 @@ Raftoral__Engine__EndCount *
                       const uint8_t       *data);
 void   raftoral__engine__end_count__free_unpacked
                      (Raftoral__Engine__EndCount *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ChangeDeployment methods */
+void   raftoral__engine__change_deployment__init
+                     (Raftoral__Engine__ChangeDeployment         *message);
+size_t raftoral__engine__change_deployment__get_packed_size
+                     (const Raftoral__Engine__ChangeDeployment   *message);
+size_t raftoral__engine__change_deployment__pack
+                     (const Raftoral__Engine__ChangeDeployment   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__change_deployment__pack_to_buffer
+                     (const Raftoral__Engine__ChangeDeployment   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ChangeDeployment *
+       raftoral__engine__change_deployment__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__change_deployment__free_unpacked
+                     (Raftoral__Engine__ChangeDeployment *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__JoinVersion methods */
+void   raftoral__engine__join_version__init
+                     (Raftoral__Engine__JoinVersion         *message);
+size_t raftoral__engine__join_version__get_packed_size
+                     (const Raftoral__Engine__JoinVersion   *message);
+size_t raftoral__engine__join_version__pack
+                     (const Raftoral__Engine__JoinVersion   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__join_version__pack_to_buffer
+                     (const Raftoral__Engine__JoinVersion   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__JoinVersion *
+       raftoral__engine__join_version__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__join_version__free_unpacked
+                     (Raftoral__Engine__JoinVersion *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ChangeRunOptions methods */
+void   raftoral__engine__change_run_options__init
+                     (Raftoral__Engine__ChangeRunOptions         *message);
+size_t raftoral__engine__change_run_options__get_packed_size
+                     (const Raftoral__Engine__ChangeRunOptions   *message);
+size_t raftoral__engine__change_run_options__pack
+                     (const Raftoral__Engine__ChangeRunOptions   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__change_run_options__pack_to_buffer
+                     (const Raftoral__Engine__ChangeRunOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ChangeRunOptions *
+       raftoral__engine__change_run_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__change_run_options__free_unpacked
+                     (Raftoral__Engine__ChangeRunOptions *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchJob methods */
 void   raftoral__engine__batch_job__init
@@ -3306,6 +3469,15 @@ typedef void (*Raftoral__Engine__AdmitRun_Closure)
 typedef void (*Raftoral__Engine__EndCount_Closure)
                  (const Raftoral__Engine__EndCount *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ChangeDeployment_Closure)
+                 (const Raftoral__Engine__ChangeDeployment *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__JoinVersion_Closure)
+                 (const Raftoral__Engine__JoinVersion *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ChangeRunOptions_Closure)
+                 (const Raftoral__Engine__ChangeRunOptions *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__BatchJob_Closure)
                  (const Raftoral__Engine__BatchJob *message,
                   void *closure_data);
@@ -3502,6 +3674,9 @@ extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;

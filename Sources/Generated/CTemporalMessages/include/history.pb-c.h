@@ -257,10 +257,13 @@ struct  Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes
   Temporal__Api__Common__V1__Callback **completion_callbacks;
   ProtobufCBinaryData propagated_nexus_serialization_context;
   protobuf_c_boolean eager_execution_accepted;
+  ProtobufCBinaryData versioning_override;
+  ProtobufCBinaryData inherited_pinned_version;
+  ProtobufCBinaryData inherited_auto_upgrade_info;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_STARTED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_started_event_attributes__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, NULL, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, 0,NULL, {0,NULL}, 0 }
+    , NULL, (char *)protobuf_c_empty_string, NULL, 0, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, NULL, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, 0,NULL, {0,NULL}, 0, {0,NULL}, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionCompletedEventAttributes
@@ -315,10 +318,11 @@ struct  Temporal__Api__History__V1__WorkflowExecutionContinuedAsNewEventAttribut
   ProtobufCBinaryData memo;
   ProtobufCBinaryData search_attributes;
   protobuf_c_boolean inherit_build_id;
+  Temporal__Api__Enums__V1__ContinueAsNewVersioningBehavior initial_versioning_behavior;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_CONTINUED_AS_NEW_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_continued_as_new_event_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, 0, NULL, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, 0, NULL, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_INITIATOR__CONTINUE_AS_NEW_INITIATOR_UNSPECIFIED, {0,NULL}, {0,NULL}, {0,NULL}, 0, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED }
 
 
 struct  Temporal__Api__History__V1__WorkflowTaskScheduledEventAttributes
@@ -341,10 +345,11 @@ struct  Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes
   char *request_id;
   protobuf_c_boolean suggest_continue_as_new;
   int64_t history_size_bytes;
+  protobuf_c_boolean target_worker_deployment_version_changed;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_STARTED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_task_started_event_attributes__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes
@@ -357,10 +362,13 @@ struct  Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes
   Temporal__Api__Common__V1__WorkerVersionStamp *worker_version;
   ProtobufCBinaryData sdk_metadata;
   ProtobufCBinaryData metering_metadata;
+  Temporal__Api__Enums__V1__VersioningBehavior versioning_behavior;
+  char *worker_deployment_name;
+  ProtobufCBinaryData deployment_version;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_COMPLETED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_task_completed_event_attributes__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL} }
+    , 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, {0,NULL}, {0,NULL}, TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Temporal__Api__History__V1__WorkflowTaskTimedOutEventAttributes
@@ -674,10 +682,11 @@ struct  Temporal__Api__History__V1__StartChildWorkflowExecutionInitiatedEventAtt
   char *namespace_id;
   protobuf_c_boolean inherit_build_id;
   ProtobufCBinaryData priority;
+  ProtobufCBinaryData versioning_override;
 };
 #define TEMPORAL__API__HISTORY__V1__START_CHILD_WORKFLOW_EXECUTION_INITIATED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__start_child_workflow_execution_initiated_event_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, (char *)protobuf_c_empty_string, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, (char *)protobuf_c_empty_string, 0, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__History__V1__StartChildWorkflowExecutionFailedEventAttributes
@@ -885,16 +894,29 @@ struct  Temporal__Api__History__V1__ExternalWorkflowExecutionCancelRequestedEven
     , 0, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
 
 
+typedef enum {
+  TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES___PRIORITY__NOT_SET = 0,
+  TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES___PRIORITY_PRIORITY = 6
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES___PRIORITY__CASE)
+} Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes__PriorityCase;
+
 struct  Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes
 {
   ProtobufCMessage base;
   char *attached_request_id;
+  ProtobufCBinaryData versioning_override;
+  protobuf_c_boolean unset_versioning_override;
+  char *identity;
   size_t n_attached_completion_callbacks;
   Temporal__Api__Common__V1__Callback **attached_completion_callbacks;
+  Temporal__Api__History__V1__WorkflowExecutionOptionsUpdatedEventAttributes__PriorityCase _priority_case;
+  union {
+    ProtobufCBinaryData priority;
+  };
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_execution_options_updated_event_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0,NULL, TEMPORAL__API__HISTORY__V1__WORKFLOW_EXECUTION_OPTIONS_UPDATED_EVENT_ATTRIBUTES___PRIORITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__History__V1__NexusOperationScheduledEventAttributes__NexusHeaderEntry

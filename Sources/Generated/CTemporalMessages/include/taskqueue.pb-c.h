@@ -15,6 +15,7 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "common.pb-c.h"
+#include "deployment.pb-c.h"
 #include "enums.pb-c.h"
 
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueue Temporal__Api__Taskqueue__V1__TaskQueue;
@@ -83,10 +84,11 @@ struct  Temporal__Api__Taskqueue__V1__PollerInfo
   Temporal__Api__Common__V1__Timestamp *last_access_time;
   char *identity;
   double rate_per_second;
+  Temporal__Api__Deployment__V1__WorkerDeploymentOptions *deployment_options;
 };
 #define TEMPORAL__API__TASKQUEUE__V1__POLLER_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__poller_info__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0 }
+    , NULL, (char *)protobuf_c_empty_string, 0, NULL }
 
 
 struct  Temporal__Api__Taskqueue__V1__TaskQueueStats
@@ -180,10 +182,14 @@ struct  Temporal__Api__Taskqueue__V1__TaskQueueVersioningInfo
   ProtobufCMessage base;
   char *current_version;
   Temporal__Api__Common__V1__Timestamp *update_time;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *current_deployment_version;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *ramping_deployment_version;
+  char *ramping_version;
+  float ramping_version_percentage;
 };
 #define TEMPORAL__API__TASKQUEUE__V1__TASK_QUEUE_VERSIONING_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__task_queue_versioning_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Temporal__Api__Taskqueue__V1__TaskQueuePartitionMetadata

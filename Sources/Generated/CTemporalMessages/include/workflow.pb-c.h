@@ -16,6 +16,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 #include "activity.pb-c.h"
 #include "common.pb-c.h"
+#include "deployment.pb-c.h"
 #include "enums.pb-c.h"
 #include "taskqueue.pb-c.h"
 
@@ -23,6 +24,15 @@ typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionInfo Temporal__Api_
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo;
+typedef struct Temporal__Api__Workflow__V1__VersioningOverride Temporal__Api__Workflow__V1__VersioningOverride;
+typedef struct Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride;
+typedef struct Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride;
+typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo;
+typedef struct Temporal__Api__Workflow__V1__DeploymentVersionTransition Temporal__Api__Workflow__V1__DeploymentVersionTransition;
+typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionOptions Temporal__Api__Workflow__V1__WorkflowExecutionOptions;
+typedef struct Temporal__Api__Workflow__V1__PostResetOperation Temporal__Api__Workflow__V1__PostResetOperation;
+typedef struct Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow;
+typedef struct Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions;
 typedef struct Temporal__Api__Workflow__V1__WorkflowExecutionConfig Temporal__Api__Workflow__V1__WorkflowExecutionConfig;
 typedef struct Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo Temporal__Api__Workflow__V1__PendingWorkflowTaskInfo;
 typedef struct Temporal__Api__Workflow__V1__PendingChildExecutionInfo Temporal__Api__Workflow__V1__PendingChildExecutionInfo;
@@ -44,6 +54,11 @@ typedef struct Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo Temporal__A
 
 /* --- enums --- */
 
+typedef enum _Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverrideBehavior {
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR__PINNED_OVERRIDE_BEHAVIOR_UNSPECIFIED = 0,
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR__PINNED_OVERRIDE_BEHAVIOR_PINNED = 1
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR)
+} Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverrideBehavior;
 
 /* --- messages --- */
 
@@ -80,6 +95,8 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   char *first_run_id;
   ProtobufCBinaryData priority;
   Temporal__Api__Workflow__V1__ResetPoints *auto_reset_points;
+  ProtobufCBinaryData versioning_info;
+  char *worker_deployment_name;
   Temporal__Api__Workflow__V1__WorkflowExecutionInfo__MemoCase _memo_case;
   union {
     ProtobufCBinaryData memo;
@@ -91,7 +108,7 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_info__descriptor) \
-    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
+    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, {0,NULL}, (char *)protobuf_c_empty_string, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry
@@ -133,6 +150,139 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_PAUSE_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_pause_info__descriptor) \
     , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverrideBehavior behavior;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *version;
+};
+#define TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__versioning_override__pinned_override__descriptor) \
+    , TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__PINNED_OVERRIDE_BEHAVIOR__PINNED_OVERRIDE_BEHAVIOR_UNSPECIFIED, NULL }
+
+
+struct  Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride
+{
+  ProtobufCMessage base;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *target_deployment_version;
+};
+#define TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__ONE_TIME_OVERRIDE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__versioning_override__one_time_override__descriptor) \
+    , NULL }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE_PINNED = 3,
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE_AUTO_UPGRADE = 4,
+  TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE_ONE_TIME = 5
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE__CASE)
+} Temporal__Api__Workflow__V1__VersioningOverride__OverrideCase;
+
+struct  Temporal__Api__Workflow__V1__VersioningOverride
+{
+  ProtobufCMessage base;
+  /*
+   * Older clients set only these.
+   */
+  Temporal__Api__Enums__V1__VersioningBehavior behavior;
+  Temporal__Api__Deployment__V1__Deployment *deployment;
+  char *pinned_version;
+  Temporal__Api__Workflow__V1__VersioningOverride__OverrideCase override_case;
+  union {
+    Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride *pinned;
+    protobuf_c_boolean auto_upgrade;
+    Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride *one_time;
+  };
+};
+#define TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__versioning_override__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__WORKFLOW__V1__VERSIONING_OVERRIDE__OVERRIDE__NOT_SET, {0} }
+
+
+struct  Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo
+{
+  ProtobufCMessage base;
+  Temporal__Api__Enums__V1__VersioningBehavior behavior;
+  char *version;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *deployment_version;
+  Temporal__Api__Workflow__V1__VersioningOverride *versioning_override;
+  Temporal__Api__Workflow__V1__DeploymentVersionTransition *version_transition;
+  Temporal__Api__Enums__V1__ContinueAsNewVersioningBehavior continue_as_new_initial_versioning_behavior;
+};
+#define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_VERSIONING_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor) \
+    , TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED }
+
+
+struct  Temporal__Api__Workflow__V1__DeploymentVersionTransition
+{
+  ProtobufCMessage base;
+  char *version;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *deployment_version;
+};
+#define TEMPORAL__API__WORKFLOW__V1__DEPLOYMENT_VERSION_TRANSITION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__deployment_version_transition__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Temporal__Api__Workflow__V1__WorkflowExecutionOptions
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData versioning_override;
+  ProtobufCBinaryData priority;
+};
+#define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_options__descriptor) \
+    , {0,NULL}, {0,NULL} }
+
+
+struct  Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow
+{
+  ProtobufCMessage base;
+  char *signal_name;
+  ProtobufCBinaryData input;
+  ProtobufCBinaryData header;
+  size_t n_links;
+  ProtobufCBinaryData *links;
+};
+#define TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__SIGNAL_WORKFLOW__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__post_reset_operation__signal_workflow__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0,NULL }
+
+
+struct  Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflow__V1__WorkflowExecutionOptions *workflow_execution_options;
+  Temporal__Api__Common__V1__FieldMask *update_mask;
+};
+#define TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__UPDATE_WORKFLOW_OPTIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__post_reset_operation__update_workflow_options__descriptor) \
+    , NULL, NULL }
+
+
+typedef enum {
+  TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__VARIANT__NOT_SET = 0,
+  TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__VARIANT_SIGNAL_WORKFLOW = 1,
+  TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__VARIANT_UPDATE_WORKFLOW_OPTIONS = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__VARIANT__CASE)
+} Temporal__Api__Workflow__V1__PostResetOperation__VariantCase;
+
+struct  Temporal__Api__Workflow__V1__PostResetOperation
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflow__V1__PostResetOperation__VariantCase variant_case;
+  union {
+    Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow *signal_workflow;
+    Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions *update_workflow_options;
+  };
+};
+#define TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__post_reset_operation__descriptor) \
+    , TEMPORAL__API__WORKFLOW__V1__POST_RESET_OPERATION__VARIANT__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionConfig
@@ -418,6 +568,7 @@ struct  Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
   Temporal__Api__Common__V1__SearchAttributes *search_attributes;
   ProtobufCBinaryData user_metadata;
   ProtobufCBinaryData priority;
+  ProtobufCBinaryData versioning_override;
   Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo__HeaderCase _header_case;
   union {
     ProtobufCBinaryData header;
@@ -425,7 +576,7 @@ struct  Temporal__Api__Workflow__V1__NewWorkflowExecutionInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__new_workflow_execution_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, {0,NULL}, TEMPORAL__API__WORKFLOW__V1__NEW_WORKFLOW_EXECUTION_INFO___HEADER__NOT_SET, {0} }
 
 
 /* Temporal__Api__Workflow__V1__WorkflowExecutionInfo methods */
@@ -487,6 +638,113 @@ Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *
                       const uint8_t       *data);
 void   temporal__api__workflow__v1__workflow_execution_pause_info__free_unpacked
                      (Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride methods */
+void   temporal__api__workflow__v1__versioning_override__pinned_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride         *message);
+/* Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride methods */
+void   temporal__api__workflow__v1__versioning_override__one_time_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride         *message);
+/* Temporal__Api__Workflow__V1__VersioningOverride methods */
+void   temporal__api__workflow__v1__versioning_override__init
+                     (Temporal__Api__Workflow__V1__VersioningOverride         *message);
+size_t temporal__api__workflow__v1__versioning_override__get_packed_size
+                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message);
+size_t temporal__api__workflow__v1__versioning_override__pack
+                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__versioning_override__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__VersioningOverride   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__VersioningOverride *
+       temporal__api__workflow__v1__versioning_override__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__versioning_override__free_unpacked
+                     (Temporal__Api__Workflow__V1__VersioningOverride *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo methods */
+void   temporal__api__workflow__v1__workflow_execution_versioning_info__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo         *message);
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message);
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__workflow_execution_versioning_info__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *
+       temporal__api__workflow__v1__workflow_execution_versioning_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__workflow_execution_versioning_info__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__DeploymentVersionTransition methods */
+void   temporal__api__workflow__v1__deployment_version_transition__init
+                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition         *message);
+size_t temporal__api__workflow__v1__deployment_version_transition__get_packed_size
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message);
+size_t temporal__api__workflow__v1__deployment_version_transition__pack
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__deployment_version_transition__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__DeploymentVersionTransition   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__DeploymentVersionTransition *
+       temporal__api__workflow__v1__deployment_version_transition__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__deployment_version_transition__free_unpacked
+                     (Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__WorkflowExecutionOptions methods */
+void   temporal__api__workflow__v1__workflow_execution_options__init
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions         *message);
+size_t temporal__api__workflow__v1__workflow_execution_options__get_packed_size
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message);
+size_t temporal__api__workflow__v1__workflow_execution_options__pack
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__workflow_execution_options__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__WorkflowExecutionOptions *
+       temporal__api__workflow__v1__workflow_execution_options__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__workflow_execution_options__free_unpacked
+                     (Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow methods */
+void   temporal__api__workflow__v1__post_reset_operation__signal_workflow__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow         *message);
+/* Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions methods */
+void   temporal__api__workflow__v1__post_reset_operation__update_workflow_options__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions         *message);
+/* Temporal__Api__Workflow__V1__PostResetOperation methods */
+void   temporal__api__workflow__v1__post_reset_operation__init
+                     (Temporal__Api__Workflow__V1__PostResetOperation         *message);
+size_t temporal__api__workflow__v1__post_reset_operation__get_packed_size
+                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message);
+size_t temporal__api__workflow__v1__post_reset_operation__pack
+                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message,
+                      uint8_t             *out);
+size_t temporal__api__workflow__v1__post_reset_operation__pack_to_buffer
+                     (const Temporal__Api__Workflow__V1__PostResetOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Workflow__V1__PostResetOperation *
+       temporal__api__workflow__v1__post_reset_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__workflow__v1__post_reset_operation__free_unpacked
+                     (Temporal__Api__Workflow__V1__PostResetOperation *message,
                       ProtobufCAllocator *allocator);
 /* Temporal__Api__Workflow__V1__WorkflowExecutionConfig methods */
 void   temporal__api__workflow__v1__workflow_execution_config__init
@@ -745,6 +1003,33 @@ typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo_Closur
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionPauseInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride_Closure)
+                 (const Temporal__Api__Workflow__V1__VersioningOverride__PinnedOverride *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride_Closure)
+                 (const Temporal__Api__Workflow__V1__VersioningOverride__OneTimeOverride *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__VersioningOverride_Closure)
+                 (const Temporal__Api__Workflow__V1__VersioningOverride *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo_Closure)
+                 (const Temporal__Api__Workflow__V1__WorkflowExecutionVersioningInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__DeploymentVersionTransition_Closure)
+                 (const Temporal__Api__Workflow__V1__DeploymentVersionTransition *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionOptions_Closure)
+                 (const Temporal__Api__Workflow__V1__WorkflowExecutionOptions *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow_Closure)
+                 (const Temporal__Api__Workflow__V1__PostResetOperation__SignalWorkflow *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions_Closure)
+                 (const Temporal__Api__Workflow__V1__PostResetOperation__UpdateWorkflowOptions *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Workflow__V1__PostResetOperation_Closure)
+                 (const Temporal__Api__Workflow__V1__PostResetOperation *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Workflow__V1__WorkflowExecutionConfig_Closure)
                  (const Temporal__Api__Workflow__V1__WorkflowExecutionConfig *message,
                   void *closure_data);
@@ -806,6 +1091,16 @@ extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_ex
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_pause_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__pinned_override__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__versioning_override__one_time_override__descriptor;
+extern const ProtobufCEnumDescriptor    temporal__api__workflow__v1__versioning_override__pinned_override_behavior__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_versioning_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__deployment_version_transition__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_options__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__signal_workflow__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__post_reset_operation__update_workflow_options__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_config__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_workflow_task_info__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_child_execution_info__descriptor;

@@ -19,6 +19,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "batch.pb-c.h"
 #include "command.pb-c.h"
 #include "common.pb-c.h"
+#include "deploymentcalls.pb-c.h"
 #include "enums.pb-c.h"
 #include "filter.pb-c.h"
 #include "namespace.pb-c.h"
@@ -445,10 +446,12 @@ struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionRequest
   size_t n_completion_callbacks;
   Temporal__Api__Common__V1__Callback **completion_callbacks;
   ProtobufCBinaryData propagated_nexus_serialization_context;
+  ProtobufCBinaryData versioning_override;
+  ProtobufCBinaryData eager_worker_deployment_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, 0, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, NULL, 0,NULL, {0,NULL}, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__StartWorkflowExecutionResponse
@@ -493,10 +496,11 @@ struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionRequ
   ProtobufCBinaryData priority;
   size_t n_links;
   ProtobufCBinaryData *links;
+  ProtobufCBinaryData versioning_override;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__SIGNAL_WITH_START_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__signal_with_start_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, {0,NULL}, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_REUSE_POLICY__WORKFLOW_ID_REUSE_POLICY_UNSPECIFIED, (char *)protobuf_c_empty_string, {0,NULL}, NULL, (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_ID_CONFLICT_POLICY__WORKFLOW_ID_CONFLICT_POLICY_UNSPECIFIED, {0,NULL}, {0,NULL}, 0,NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__SignalWithStartWorkflowExecutionResponse
@@ -591,10 +595,12 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest
   Temporal__Api__Taskqueue__V1__TaskQueue *task_queue;
   char *identity;
   char *worker_instance_key;
+  ProtobufCBinaryData worker_version_capabilities;
+  ProtobufCBinaryData deployment_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry
@@ -684,10 +690,11 @@ struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest
   ProtobufCBinaryData sdk_metadata;
   ProtobufCBinaryData metering_metadata;
   Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities *capabilities;
+  Temporal__Api__Enums__V1__VersioningBehavior versioning_behavior;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor) \
-    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL }
+    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse
@@ -736,10 +743,12 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueRequest
   char *identity;
   Temporal__Api__Taskqueue__V1__TaskQueueMetadata *task_queue_metadata;
   char *worker_instance_key;
+  ProtobufCBinaryData worker_version_capabilities;
+  ProtobufCBinaryData deployment_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse
@@ -1497,10 +1506,12 @@ struct  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest
   char *worker_instance_key;
   size_t n_worker_heartbeat;
   ProtobufCBinaryData *worker_heartbeat;
+  ProtobufCBinaryData worker_version_capabilities;
+  ProtobufCBinaryData deployment_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0,NULL, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse
@@ -1844,6 +1855,7 @@ typedef enum {
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_CANCELLATION_OPERATION = 12,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_DELETION_OPERATION = 13,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_OPERATION = 14,
+  TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UPDATE_WORKFLOW_OPTIONS_OPERATION = 15,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UNPAUSE_ACTIVITIES_OPERATION = 16,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_RESET_ACTIVITIES_OPERATION = 17,
   TEMPORAL__API__WORKFLOWSERVICE__V1__START_BATCH_OPERATION_REQUEST__OPERATION_UPDATE_ACTIVITY_OPTIONS_OPERATION = 18,
@@ -1872,6 +1884,7 @@ struct  Temporal__Api__Workflowservice__V1__StartBatchOperationRequest
     Temporal__Api__Batch__V1__BatchOperationCancellation *cancellation_operation;
     Temporal__Api__Batch__V1__BatchOperationDeletion *deletion_operation;
     Temporal__Api__Batch__V1__BatchOperationReset *reset_operation;
+    Temporal__Api__Batch__V1__BatchOperationUpdateWorkflowExecutionOptions *update_workflow_options_operation;
     Temporal__Api__Batch__V1__BatchOperationUnpauseActivities *unpause_activities_operation;
     Temporal__Api__Batch__V1__BatchOperationResetActivities *reset_activities_operation;
     Temporal__Api__Batch__V1__BatchOperationUpdateActivityOptions *update_activity_options_operation;
@@ -1985,10 +1998,12 @@ struct  Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest
   size_t n_reset_reapply_exclude_types;
   Temporal__Api__Enums__V1__ResetReapplyExcludeType *reset_reapply_exclude_types;
   char *identity;
+  size_t n_post_reset_operations;
+  Temporal__Api__Workflow__V1__PostResetOperation **post_reset_operations;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESET_WORKFLOW_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__reset_workflow_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__RESET_REAPPLY_TYPE__RESET_REAPPLY_TYPE_UNSPECIFIED, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionResponse
@@ -5569,6 +5584,54 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                   const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                   Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                   void *closure_data);
+  void (*create_worker_deployment)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *input,
+                                   Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse_Closure closure,
+                                   void *closure_data);
+  void (*describe_worker_deployment)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                     const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *input,
+                                     Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse_Closure closure,
+                                     void *closure_data);
+  void (*list_worker_deployments)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                  const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *input,
+                                  Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse_Closure closure,
+                                  void *closure_data);
+  void (*delete_worker_deployment)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                   const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *input,
+                                   Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse_Closure closure,
+                                   void *closure_data);
+  void (*set_worker_deployment_current_version)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                                const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *input,
+                                                Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse_Closure closure,
+                                                void *closure_data);
+  void (*set_worker_deployment_ramping_version)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                                const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *input,
+                                                Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse_Closure closure,
+                                                void *closure_data);
+  void (*set_worker_deployment_manager)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                        const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *input,
+                                        Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse_Closure closure,
+                                        void *closure_data);
+  void (*create_worker_deployment_version)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                           const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *input,
+                                           Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse_Closure closure,
+                                           void *closure_data);
+  void (*describe_worker_deployment_version)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                             const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *input,
+                                             Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse_Closure closure,
+                                             void *closure_data);
+  void (*delete_worker_deployment_version)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                           const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *input,
+                                           Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse_Closure closure,
+                                           void *closure_data);
+  void (*update_worker_deployment_version_metadata)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                                    const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *input,
+                                                    Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse_Closure closure,
+                                                    void *closure_data);
+  void (*update_workflow_execution_options)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                            const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *input,
+                                            Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse_Closure closure,
+                                            void *closure_data);
   void (*create_schedule)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                           const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
                           Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,
@@ -5695,6 +5758,18 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## unpause_activity,\
       function_prefix__ ## reset_activity,\
       function_prefix__ ## update_activity_options,\
+      function_prefix__ ## create_worker_deployment,\
+      function_prefix__ ## describe_worker_deployment,\
+      function_prefix__ ## list_worker_deployments,\
+      function_prefix__ ## delete_worker_deployment,\
+      function_prefix__ ## set_worker_deployment_current_version,\
+      function_prefix__ ## set_worker_deployment_ramping_version,\
+      function_prefix__ ## set_worker_deployment_manager,\
+      function_prefix__ ## create_worker_deployment_version,\
+      function_prefix__ ## describe_worker_deployment_version,\
+      function_prefix__ ## delete_worker_deployment_version,\
+      function_prefix__ ## update_worker_deployment_version_metadata,\
+      function_prefix__ ## update_workflow_execution_options,\
       function_prefix__ ## create_schedule,\
       function_prefix__ ## describe_schedule,\
       function_prefix__ ## update_schedule,\
@@ -5987,6 +6062,54 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
                                                                                    Temporal__Api__Workflowservice__V1__UpdateActivityOptionsResponse_Closure closure,
                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment(ProtobufCService *service,
+                                                                                      const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *input,
+                                                                                      Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentResponse_Closure closure,
+                                                                                      void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_worker_deployments(ProtobufCService *service,
+                                                                                   const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *input,
+                                                                                   Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsResponse_Closure closure,
+                                                                                   void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment(ProtobufCService *service,
+                                                                                    const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *input,
+                                                                                    Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentResponse_Closure closure,
+                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_current_version(ProtobufCService *service,
+                                                                                                 const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *input,
+                                                                                                 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionResponse_Closure closure,
+                                                                                                 void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_ramping_version(ProtobufCService *service,
+                                                                                                 const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *input,
+                                                                                                 Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionResponse_Closure closure,
+                                                                                                 void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_manager(ProtobufCService *service,
+                                                                                         const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *input,
+                                                                                         Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerResponse_Closure closure,
+                                                                                         void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment_version(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionResponse_Closure closure,
+                                                                                            void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment_version(ProtobufCService *service,
+                                                                                              const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *input,
+                                                                                              Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionResponse_Closure closure,
+                                                                                              void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment_version(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionResponse_Closure closure,
+                                                                                            void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__update_worker_deployment_version_metadata(ProtobufCService *service,
+                                                                                                     const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *input,
+                                                                                                     Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataResponse_Closure closure,
+                                                                                                     void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution_options(ProtobufCService *service,
+                                                                                             const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *input,
+                                                                                             Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsResponse_Closure closure,
+                                                                                             void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
                                                                            Temporal__Api__Workflowservice__V1__CreateScheduleResponse_Closure closure,

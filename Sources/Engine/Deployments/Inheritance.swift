@@ -1,0 +1,92 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// The version on which a new run begins: children, continue-as-new, retries, cron runs and resets.
+extension Execution {
+    /// For a child or a run that continues this one. It inherits a version only on a queue of that version.
+    func versioning(forRunOn queue: String, _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified)
+        -> RunVersioning?
+    {
+        guard let own = state.versioning else { return nil }
+        let override = own.forced?.isPinned == true ? own.forced : nil
+        let version = override?.target ?? WorkerVersion(own.version)
+        guard !version.isUnversioned,
+            queue.isExactly(request.taskQueue?.name ?? "") || space?.has(queue, .workflow, in: version) == true
+        else { return nil }
+        let isPinned = override != nil || own.behavior == .pinned && own.forced?.isAutoUpgrade != true
+        return RunVersioning(
+            behavior: isPinned && asked == .unspecified ? .pinned : .autoUpgrade, version: version.text,
+            forced: override, isInherited: true, initialBehavior: asked)
+    }
+
+    /// - Parameter asked: by the command that continues the run as new.
+    func versioning(
+        forSuccessorOn queue: String, _ initiator: Temporal.ContinueAsNewInitiator,
+        _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified
+    ) -> RunVersioning? {
+        guard let own = state.versioning, var next = versioning(forRunOn: queue, asked) else { return nil }
+        guard initiator == .workflow || initiator == .retry && own.isInherited else {
+            return next.forced.map { RunVersioning(forced: $0) }
+        }
+        if initiator == .retry { next.initialBehavior = own.initialBehavior }
+        // A workflow that continues as new whenever its target has changed would otherwise do so without end.
+        if next.behavior == .pinned {
+            next.declinedTarget = initiator == .retry ? own.declinedTarget : own.notifiedTarget ?? own.declinedTarget
+        }
+        return next
+    }
+}
+
+extension ExecutionMachine {
+    /// For the run that the command begins. Refuses an override that no worker could obey.
+    func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
+        guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.readsStore else { return nil }
+        let queue = start.request.taskQueue?.name ?? ""
+        let inherited = start.parent.flatMap { cache[$0.run] }?.versioning(forRunOn: queue)
+        guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
+            return inherited
+        }
+        return RunVersioning(forced: override)
+    }
+}
+
+extension RunVersioning {
+    /// Of a run that begins.
+    func record(in event: inout Temporal.WorkflowExecutionStartedEventAttributes) {
+        event.versioningOverride = forced?.encoded() ?? []
+        guard isInherited else { return }
+        let source = WorkerVersion(version).message
+        if behavior == .pinned {
+            event.inheritedPinnedVersion = source?.encoded() ?? []
+        } else {
+            event.inheritedAutoUpgradeInfo = Temporal.InheritedAutoUpgradeInfo(
+                sourceDeploymentVersion: source, continueAsNewInitialVersioningBehavior: initialBehavior
+            ).encoded()
+        }
+    }
+}
+
+extension ExecutionState {
+    /// What an event before the point of a reset means for the version of the new run.
+    mutating func replayVersioning(_ event: Temporal.HistoryEvent.Attributes) {
+        var new = versioning ?? RunVersioning()
+        switch event {
+        case .workflowExecutionStartedEventAttributes(let start):
+            new.forced = Temporal.VersioningOverride(start.versioningOverride)
+            let pin = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: start.inheritedPinnedVersion))
+            let info = try? Temporal.InheritedAutoUpgradeInfo(decoding: start.inheritedAutoUpgradeInfo)
+            new.version = (pin.isUnversioned ? WorkerVersion(info?.sourceDeploymentVersion) : pin).text
+            new.isInherited = !new.version.isEmpty
+            new.behavior = !new.isInherited ? .unspecified : pin.isUnversioned ? .autoUpgrade : .pinned
+            new.initialBehavior = info?.continueAsNewInitialVersioningBehavior ?? .unspecified
+        case .workflowTaskCompletedEventAttributes(let end)
+        where versioningBox != nil || !end.deploymentVersion.isEmpty:
+            let worker = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: end.deploymentVersion))
+            new.didComplete(on: worker, as: end.versioningBehavior)
+        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
+            new.forced = options.unsetVersioningOverride ? nil : .init(options.versioningOverride) ?? new.forced
+        default: return
+        }
+        if versioningBox != nil || new != RunVersioning() { versioning = new }
+    }
+}

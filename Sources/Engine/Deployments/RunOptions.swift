@@ -1,0 +1,199 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension Temporal.VersioningOverride {
+    /// Also reads the fields of older clients. Nil: it overrides nothing.
+    init?(_ encoded: [UInt8]) {
+        guard !encoded.isEmpty, let asked = try? Self(decoding: encoded) else { return nil }
+        self = asked
+        guard asked.override == nil else { return }
+        switch behavior {
+        case .autoUpgrade: self.override = .autoUpgrade(true)
+        case .pinned:
+            let named = WorkerVersion(deployment: deployment?.seriesName ?? "", build: deployment?.buildID ?? "")
+            let version = pinnedVersion.isEmpty ? named : WorkerVersion(pinnedVersion)
+            self.override = .pinned(.init(behavior: .pinned, version: version.message))
+        default: return nil
+        }
+    }
+
+    var isPinned: Bool { if case .pinned? = self.override { true } else { false } }
+    var isAutoUpgrade: Bool { if case .autoUpgrade? = self.override { true } else { false } }
+
+    /// The version that it names, if any.
+    var target: WorkerVersion {
+        switch self.override {
+        case .pinned(let pinned): WorkerVersion(pinned.version)
+        case .oneTime(let once): WorkerVersion(once.targetDeploymentVersion)
+        case .autoUpgrade, nil: .unversioned
+        }
+    }
+}
+
+extension Validation {
+    /// - Parameter encoded: `temporal.api.workflow.v1.VersioningOverride`
+    static func versioningOverride(_ encoded: [UInt8]) -> String? {
+        guard !encoded.isEmpty else { return nil }
+        switch Temporal.VersioningOverride(encoded)?.override {
+        case .pinned(let pinned):
+            guard pinned.behavior == .pinned else {
+                return "must specify pinned override behavior if override is pinned."
+            }
+            return pinned.version.flatMap { version($0) }
+        case .oneTime(let once): return version(once.targetDeploymentVersion)
+        case .autoUpgrade(true): return nil
+        case .autoUpgrade, nil: return "a versioning override needs one of pinned, auto_upgrade and one_time"
+        }
+    }
+
+    package static func options(_ options: Temporal.WorkflowExecutionOptions?, _ mask: Temporal.FieldMask?) -> String? {
+        guard let mask else { return "UpdateMask is required" }
+        guard let options else { return "WorkflowExecutionOptions is required" }
+        if let unknown = mask.paths.first(where: { RunOption($0) == nil }) {
+            return "error parsing UpdateMask: invalid path \"\(unknown)\": use versioning_override or priority"
+        }
+        return versioningOverride(options.versioningOverride) ?? priority(options.priority)
+    }
+
+    package static func operations(afterReset operations: [Temporal.PostResetOperation]) -> String? {
+        operations.lazy.compactMap { operation -> String? in
+            switch operation.variant {
+            case .signalWorkflow(let asked): signal(asked.request)
+            case .updateWorkflowOptions(let asked): options(asked.workflowExecutionOptions, asked.updateMask)
+            case nil: "an operation after a reset needs signal_workflow or update_workflow_options"
+            }
+        }.first
+    }
+}
+
+/// What a path of an update mask names.
+private enum RunOption {
+    case versioning, priority, priorityKey, fairnessKey, fairnessWeight
+
+    /// Clients write paths with underscores or in camel case.
+    init?(_ path: String) {
+        switch path.lowercased().filter({ $0 != "_" }) {
+        case "versioningoverride", "versioningoverride.behavior", "versioningoverride.deployment": self = .versioning
+        case "priority": self = .priority
+        case "priority.prioritykey": self = .priorityKey
+        case "priority.fairnesskey": self = .fairnessKey
+        case "priority.fairnessweight": self = .fairnessWeight
+        default: return nil
+        }
+    }
+}
+
+extension Namespace {
+    /// Refuses an override that would leave the run without workers.
+    /// - Parameter pin: that the run has. An override without a version keeps it.
+    func checked(_ encoded: [UInt8], on queue: String, pin: WorkerVersion) throws(ExecutionRejection)
+        -> Temporal.VersioningOverride?
+    {
+        if let problem = Validation.versioningOverride(encoded) { throw .invalid(problem) }
+        guard var asked = Temporal.VersioningOverride(encoded) else { return nil }
+        if asked.isAutoUpgrade { return asked }
+        if asked.target.isUnversioned {
+            guard !pin.isUnversioned else {
+                throw .precondition("the workflow is not pinned, so a pinned override has to name its version")
+            }
+            asked.override = .pinned(.init(behavior: .pinned, version: pin.message))
+        }
+        guard has(queue, .workflow, in: asked.target) else {
+            throw .precondition(
+                "Pinned version '\(asked.target.label)' is not present in task queue '\(queue)' of type 'Workflow': "
+                    + "start a worker of this version for the queue first")
+        }
+        return asked
+    }
+}
+
+extension ExecutionState {
+    /// Returns the event that tells of the change. Nil: nothing has changed.
+    fileprivate mutating func take(
+        _ options: Temporal.WorkflowExecutionOptions?, _ mask: Temporal.FieldMask?, identity: String,
+        in namespace: Namespace
+    ) throws(ExecutionRejection) -> Temporal.HistoryEvent.Attributes? {
+        let (oldOverride, old) = (versioning?.forced, (try? Temporal.Priority(decoding: request.priority)) ?? .init())
+        let asked = (try? Temporal.Priority(decoding: options?.priority ?? [])) ?? .init()
+        var (newOverride, new) = (oldOverride, old)
+        for option in (mask?.paths ?? []).compactMap(RunOption.init) {
+            switch option {
+            case .versioning:
+                newOverride = try namespace.checked(
+                    options?.versioningOverride ?? [], on: request.taskQueue?.name ?? "",
+                    pin: versioning?.pin ?? .unversioned)
+            case .priority: new = asked
+            case .priorityKey: new.priorityKey = asked.priorityKey
+            case .fairnessKey: new.fairnessKey = asked.fairnessKey
+            case .fairnessWeight: new.fairnessWeight = asked.fairnessWeight
+            }
+        }
+        guard newOverride != oldOverride || new != old else { return nil }
+        var event = Temporal.WorkflowExecutionOptionsUpdatedEventAttributes(identity: identity)
+        if newOverride != oldOverride { force(newOverride, &event) }
+        if new != old { (request.priority, event.priority) = (new.encoded(), new.encoded()) }
+        return .workflowExecutionOptionsUpdatedEventAttributes(event)
+    }
+
+    private mutating func force(
+        _ forced: Temporal.VersioningOverride?, _ event: inout Temporal.WorkflowExecutionOptionsUpdatedEventAttributes
+    ) {
+        var new = versioning ?? RunVersioning()
+        new.forced = forced
+        versioning = new
+        (event.versioningOverride, event.unsetVersioningOverride) = (forced?.encoded() ?? [], forced == nil)
+    }
+
+    /// The new run of a reset has the options that the run had last, and then those of the reset. Returns the events for that, and
+    /// for the signals of the reset.
+    mutating func takeOptions(
+        of base: ExecutionState, _ reset: Temporal.ResetWorkflowExecutionRequest, in namespace: Namespace
+    ) throws(ExecutionRejection) -> [(event: Temporal.HistoryEvent.Attributes, links: [[UInt8]])] {
+        var events: [(event: Temporal.HistoryEvent.Attributes, links: [[UInt8]])] = []
+        if base.versioning?.forced != versioning?.forced {
+            var event = Temporal.WorkflowExecutionOptionsUpdatedEventAttributes()
+            force(base.versioning?.forced, &event)
+            events.append((.workflowExecutionOptionsUpdatedEventAttributes(event), []))
+        }
+        for operation in reset.postResetOperations {
+            switch operation.variant {
+            case .signalWorkflow(let asked):
+                var signal = asked.request
+                signal.identity = reset.identity
+                events.append((.workflowExecutionSignaledEventAttributes(signal.attributes), asked.links))
+            case .updateWorkflowOptions(let asked):
+                let event = try take(
+                    asked.workflowExecutionOptions, asked.updateMask, identity: reset.identity, in: namespace)
+                if let event { events.append((event, [])) }
+            case nil: continue
+            }
+        }
+        return events
+    }
+}
+
+extension Temporal.PostResetOperation.SignalWorkflow {
+    fileprivate var request: Temporal.SignalWorkflowExecutionRequest {
+        .init(signalName: signalName, input: input, header: header)
+    }
+}
+
+extension Execution {
+    /// The waiting tasks follow at once. No workflow task is scheduled for it.
+    func changeOptions(
+        _ request: Temporal.UpdateWorkflowExecutionOptionsRequest, in namespace: Namespace, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        if isTaskProtected { throw .closing }
+        let event = try state.take(
+            request.workflowExecutionOptions, request.updateMask, identity: request.identity, in: namespace)
+        if let event {
+            didChangeRequest()
+            if state.workflowTask?.startedIndex == 0 { change.effects.append(.workflowTaskQueued(id.index)) }
+            if waitsForLimit { change.effects.append(.admissionChanged(id.index)) }
+            requeueActivities(&change)
+            record([event], needsWorker: false, &change)
+        }
+        return .runOptions(
+            .init(versioningOverride: state.versioning?.forced?.encoded() ?? [], priority: state.request.priority))
+    }
+}

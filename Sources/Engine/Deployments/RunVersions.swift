@@ -1,0 +1,163 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionState {
+    /// Nil: the run has met no versioned worker, and has had no override.
+    package internal(set) var versioning: RunVersioning? {
+        get {
+            guard case .versioning(let versioning)? = versioningBox else { return nil }
+            return versioning
+        }
+        set { versioningBox = newValue.map { .versioning($0) } }
+    }
+}
+
+extension RunVersioning {
+    /// Versions that a run lists in `TemporalUsedWorkerDeploymentVersions`. The oldest is dropped first.
+    private static var usedVersionCountMax: Int { 20 }
+
+    /// The version that gets all its workflow tasks; unversioned if it follows its target.
+    var pin: WorkerVersion { forced.map(\.target) ?? WorkerVersion(behavior == .pinned ? version : "") }
+
+    /// A worker has completed a workflow task.
+    mutating func didComplete(on worker: WorkerVersion, as behavior: Temporal.VersioningBehavior) {
+        (version, self.behavior) = (worker.text, worker.isUnversioned ? .unspecified : behavior)
+        (hasCompletedTask, isMoving, nextVersion) = (true, false, "")
+        if case .oneTime? = forced?.override, forced?.target == worker { forced = nil }
+        guard !worker.isUnversioned, !usedVersions.contains(where: { $0.isExactly(worker.text) }) else { return }
+        usedVersions = Array((usedVersions + [worker.text]).suffix(Self.usedVersionCountMax))
+    }
+
+    /// Adds what lists show of it.
+    func add(to attributes: inout Temporal.SearchAttributes) {
+        let shown = pin.isUnversioned ? WorkerVersion(version) : pin
+        func show(_ name: String, _ text: String) {
+            if !text.isEmpty { attributes.indexedFields[name] = .init(text: text, type: "Keyword") }
+        }
+        show("TemporalWorkerDeployment", shown.deployment)
+        show("TemporalWorkerDeploymentVersion", shown.label)
+        show(
+            "TemporalWorkflowVersioningBehavior",
+            !pin.isUnversioned ? "Pinned" : forced != nil || behavior == .autoUpgrade ? "AutoUpgrade" : "")
+        guard !usedVersions.isEmpty else { return }
+        attributes.indexedFields["TemporalUsedWorkerDeploymentVersions"] = .init(
+            keywords: usedVersions.map { WorkerVersion($0).label })
+    }
+
+    /// For the search attribute `BuildIds`.
+    var buildIDs: [String] {
+        pin.isUnversioned ? usedVersions.map { "versioned:\(WorkerVersion($0).build)" } : ["pinned:\(pin.label)"]
+    }
+
+    package var info: Temporal.WorkflowExecutionVersioningInfo? {
+        guard !version.isEmpty || forced != nil || isMoving else { return nil }
+        let next = WorkerVersion(nextVersion)
+        return .init(
+            behavior: behavior, version: version, deploymentVersion: WorkerVersion(version).message,
+            versioningOverride: forced,
+            versionTransition: isMoving ? .init(version: next.legacyText, deploymentVersion: next.message) : nil,
+            continueAsNewInitialVersioningBehavior: hasCompletedTask ? .unspecified : initialBehavior)
+    }
+}
+
+// Which version gets the tasks of a run. The leader matches by the same rules, but the routing may change before its entry is applied.
+extension Execution {
+    /// False for nearly all runs of a namespace without worker deployments.
+    private var mayBeVersioned: Bool { state.versioningBox != nil || space?.deployments != nil }
+
+    package var route: TaskRoute {
+        var route = TaskRoute(hash: workflowHash)
+        guard let versioning = state.versioning else { return route }
+        route.pin = versioning.pin
+        if versioning.initialBehavior == .useRampingVersion, !versioning.hasCompletedTask {
+            route.bucket = TaskRoute.rampingBucket
+        }
+        return route
+    }
+
+    private var queueName: String { request.taskQueue?.name ?? "" }
+
+    /// The version whose workers get its workflow tasks and queries.
+    package var workflowVersion: WorkerVersion {
+        mayBeVersioned ? space?.version(for: route, on: queueName, .workflow) ?? .unversioned : .unversioned
+    }
+
+    /// While it is moving to another version, its activities are in no queue.
+    package var isMoving: Bool { state.versioningBox != nil && state.versioning?.isMoving == true }
+
+    /// The version that it keeps from being drained. A worker that has its workflow task may yet pin it.
+    var neededVersion: WorkerVersion {
+        guard let versioning = state.versioning, isRunning else { return .unversioned }
+        return versioning.pin.isUnversioned && isTaskOut ? WorkerVersion(versioning.taskVersion) : versioning.pin
+    }
+
+    // MARK: - Workflow tasks
+
+    /// Of the worker that has the workflow task, or has had the last one.
+    var taskVersion: WorkerVersion { WorkerVersion(state.versioning?.taskVersion ?? "") }
+
+    /// A pinned run learns whether new runs would go to another version, so that it can continue as new there.
+    func didHandOut(to worker: WorkerVersion) {
+        guard !worker.isUnversioned || state.versioningBox != nil else { return }
+        var versioning = state.versioning ?? RunVersioning()
+        (versioning.taskVersion, versioning.isTargetChanged) = (worker.text, false)
+        if versioning.forced != nil {
+            (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
+        } else if versioning.behavior == .pinned {
+            let target = space?.routing(of: queueName, .workflow)?.target(of: route.bucket) ?? .unversioned
+            if target == versioning.pin {
+                (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
+            } else if versioning.declinedTarget.map({ WorkerVersion($0) }) != target {
+                versioning.isTargetChanged = true
+                (versioning.notifiedTarget, versioning.declinedTarget) = (target.text, nil)
+            }
+        }
+        state.versioning = versioning
+    }
+
+    /// Takes the behavior that the worker reports, and adds it to the event.
+    func recordVersion(
+        _ behavior: Temporal.VersioningBehavior, in event: inout Temporal.WorkflowTaskCompletedEventAttributes,
+        _ change: inout Change
+    ) {
+        guard var versioning = state.versioning else { return }
+        let (worker, before, wasMoving) = (taskVersion, route, versioning.isMoving)
+        versioning.didComplete(on: worker, as: change.injectedBugs.forgetsPins ? .autoUpgrade : behavior)
+        state.versioning = versioning
+        (event.versioningBehavior, event.workerDeploymentName) = (versioning.behavior, worker.deployment)
+        event.deploymentVersion = worker.message?.encoded() ?? []
+        if wasMoving || route != before { requeueActivities(&change) }
+    }
+
+    // MARK: - Activities
+
+    /// The activities that wait have another place in the queues.
+    func requeueActivities(_ change: inout Change) {
+        for activity in activities where activity.isWaiting {
+            change.effects.append(.activityQueued(id.index, scheduledEventID: activity.scheduledEventID))
+        }
+    }
+
+    func takes(_ activity: PendingActivity, on worker: WorkerVersion) -> Bool {
+        guard mayBeVersioned, let space else { return worker.isUnversioned }
+        return !isMoving
+            && worker == space.version(for: route, on: activity.attributes.taskQueue?.name ?? "", .activity)
+    }
+
+    /// An activity must not run newer code than the workflow that gets its result. So the workflow moves to its target first.
+    func mustMove(before worker: WorkerVersion) -> Bool {
+        guard mayBeVersioned, !isFunction, state.previousStartedEventID > 0 else { return false }
+        let versioning = state.versioning ?? RunVersioning()
+        return versioning.pin.isUnversioned && worker != WorkerVersion(versioning.version) && worker == workflowVersion
+    }
+
+    /// The next workflow task that completes ends the move.
+    func move(to worker: WorkerVersion, _ change: inout Change) {
+        var versioning = state.versioning ?? RunVersioning()
+        (versioning.isMoving, versioning.nextVersion) = (true, worker.text)
+        state.versioning = versioning
+        for activity in activities { withdraw(activity) }
+        _ = leaveStickyQueue(&change)
+        scheduleWorkflowTask(&change)
+    }
+}

@@ -1,0 +1,88 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// A worker deployment as Temporal's API shows it.
+struct DeploymentDescription {
+    typealias Summary = Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary
+
+    let record: DeploymentRecord
+    let pinnedCounts: [WorkerVersion: Int]
+    /// The drainage is always up to date.
+    let nowMilliseconds: Int64
+
+    private func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
+        milliseconds == 0 ? nil : .init(milliseconds: milliseconds)
+    }
+
+    private var routingConfig: Temporal.RoutingConfig {
+        let routing = record.routing
+        return .init(
+            currentDeploymentVersion: record.current.message, currentVersion: record.current.legacyText,
+            rampingDeploymentVersion: record.ramping?.message, rampingVersion: record.ramping?.legacyText ?? "",
+            rampingVersionPercentage: routing.percentage, currentVersionChangedTime: time(routing.currentMilliseconds),
+            rampingVersionChangedTime: time(routing.rampingMilliseconds),
+            rampingVersionPercentageChangedTime: time(routing.percentageMilliseconds), revisionNumber: routing.revision)
+    }
+
+    /// With the newest version first.
+    var info: Temporal.WorkerDeploymentInfo {
+        .init(
+            name: record.name, versionSummaries: record.versions.reversed().map(summary),
+            createTime: time(record.createdMilliseconds), routingConfig: routingConfig,
+            lastModifierIdentity: record.modifier, managerIdentity: record.routing.manager,
+            routingConfigUpdateState: .completed)
+    }
+
+    var listed: Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary {
+        func summary(of build: String) -> Summary? { record.place(of: build).map { self.summary(record.versions[$0]) } }
+        return .init(
+            name: record.name, createTime: time(record.createdMilliseconds), routingConfig: routingConfig,
+            latestVersionSummary: record.versions.last.map(self.summary),
+            currentVersionSummary: summary(of: record.routing.currentBuildID),
+            rampingVersionSummary: summary(of: record.routing.rampingBuildID))
+    }
+
+    private func summary(_ version: VersionRecord) -> Summary {
+        let name = WorkerVersion(deployment: record.name, build: version.buildID)
+        let status: Temporal.WorkerDeploymentVersionStatus =
+            if name == record.current {
+                .current
+            } else if name == record.ramping {
+                .ramping
+            } else if version.drainageMilliseconds > 0 {
+                pinnedCounts[name] == nil ? .drained : .draining
+            } else {
+                version.queues.isEmpty ? .created : .inactive
+            }
+        let drainage = Temporal.VersionDrainageInfo(
+            status: status == .drained ? .drained : status == .draining ? .draining : .unspecified,
+            lastChangedTime: time(version.drainageMilliseconds),
+            lastCheckedTime: time(max(nowMilliseconds, version.drainageMilliseconds)))
+        return Summary(
+            version: name.text, status: status, deploymentVersion: name.message,
+            createTime: time(version.createdMilliseconds), drainageStatus: drainage.status,
+            drainageInfo: drainage.status == .unspecified ? nil : drainage,
+            currentSinceTime: status == .current ? time(record.routing.currentMilliseconds) : nil,
+            rampingSinceTime: status == .ramping ? time(record.routing.rampingMilliseconds) : nil,
+            routingUpdateTime: time(version.routedMilliseconds),
+            firstActivationTime: time(version.firstActiveMilliseconds),
+            lastCurrentTime: time(version.lastCurrentMilliseconds),
+            lastDeactivationTime: time(version.deactivatedMilliseconds))
+    }
+
+    func info(of version: VersionRecord) -> Temporal.WorkerDeploymentVersionInfo {
+        let summary = summary(version)
+        return .init(
+            version: summary.version, status: summary.status, deploymentVersion: summary.deploymentVersion,
+            deploymentName: record.name, createTime: summary.createTime, routingChangedTime: summary.routingUpdateTime,
+            currentSinceTime: summary.currentSinceTime, rampingSinceTime: summary.rampingSinceTime,
+            firstActivationTime: summary.firstActivationTime, lastCurrentTime: summary.lastCurrentTime,
+            lastDeactivationTime: summary.lastDeactivationTime,
+            rampPercentage: summary.status == .ramping ? record.routing.percentage : 0,
+            taskQueueInfos: version.queues.map { .init(name: $0.name, type: $0.type) },
+            drainageInfo: summary.drainageInfo,
+            metadata: version.metadata.isEmpty ? nil : .init(entries: version.metadata),
+            lastModifierIdentity: version.modifier)
+    }
+}

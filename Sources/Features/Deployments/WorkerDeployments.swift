@@ -1,0 +1,70 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The tables and calls of worker deployments. The engine has their state, because it decides which worker may take a task.
+package final class WorkerDeployments: Feature {
+    package static var tables: Tables {
+        Tables(
+            creation: """
+                CREATE TABLE IF NOT EXISTS deployments (
+                    namespace INTEGER, name TEXT, record BLOB NOT NULL, PRIMARY KEY (namespace, name));
+                CREATE TABLE IF NOT EXISTS pinned_counts (
+                    namespace INTEGER, version TEXT, count INTEGER NOT NULL, PRIMARY KEY (namespace, version)) WITHOUT ROWID;
+                """, removal: "DELETE FROM deployments; DELETE FROM pinned_counts;")
+    }
+
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
+        try stored?.database.each("SELECT record FROM deployments") { row in
+            let record = try DeploymentRecord(stored: row.bytes(0))
+            engine.namespaces[number: record.namespace]?.restore(record)
+        }
+        try stored?.database.each("SELECT namespace, version, count FROM pinned_counts") { row in
+            engine.namespaces[number: Namespace.Number(clamping: row.integer(0))]?
+                .restore(pinnedCount: Int(Int32(clamping: row.integer(2))), of: WorkerVersion(row.text(1)))
+        }
+    }
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        DeploymentCalls(workflows: workflows).register(on: router)
+    }
+
+    package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
+        var changes = engine.deploymentChanges
+        engine.deploymentChanges = DeploymentChanges()
+        for namespace in batch.replacesMachine ? engine.namespaces.all : [] {
+            guard let deployments = namespace.deployments else { continue }
+            changes.records[namespace.number] = Set(deployments.all.map { UTF8Key($0.name) })
+            changes.counts[namespace.number] = Set(deployments.pinnedCounts.keys)
+        }
+        for number in changes.deletedNamespaces {
+            batch.execute("DELETE FROM deployments WHERE namespace = ?", .integer(Int64(number)))
+            batch.execute("DELETE FROM pinned_counts WHERE namespace = ?", .integer(Int64(number)))
+        }
+        for (number, names) in changes.records.ordered(by: { $0.key < $1.key }) {
+            for name in names.ordered() {
+                let key: [StateValue] = [.integer(Int64(number)), .text(name.text)]
+                if let record = engine.namespaces[number: number]?.deployments?[name.text] {
+                    batch.execute(
+                        "INSERT OR REPLACE INTO deployments VALUES (?, ?, ?)", key + [.bytes(record.encoded())])
+                } else {
+                    batch.execute("DELETE FROM deployments WHERE namespace = ? AND name = ?", key)
+                }
+            }
+        }
+        for (number, versions) in changes.counts.ordered(by: { $0.key < $1.key }) {
+            for version in versions.ordered() {
+                let key: [StateValue] = [.integer(Int64(number)), .text(version.text)]
+                if let count = engine.namespaces[number: number]?.deployments?.pinnedCounts[version] {
+                    batch.execute(
+                        "INSERT OR REPLACE INTO pinned_counts VALUES (?, ?, ?)", key + [.integer(Int64(count))])
+                } else {
+                    batch.execute("DELETE FROM pinned_counts WHERE namespace = ? AND version = ?", key)
+                }
+            }
+        }
+    }
+}

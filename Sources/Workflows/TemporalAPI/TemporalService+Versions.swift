@@ -1,0 +1,119 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+// Polls of versioned workers, and what only the leader knows of a version.
+extension TemporalService {
+    /// The first poll of a version on a queue adds both to their deployment, and waits for that entry.
+    /// - Parameters:
+    ///   - options: `temporal.api.deployment.v1.WorkerDeploymentOptions`
+    ///   - capabilities: `temporal.api.common.v1.WorkerVersionCapabilities`
+    func join(
+        _ poller: Poller, _ type: Temporal.TaskQueueType, _ options: [UInt8], _ capabilities: [UInt8],
+        then poll: @escaping () -> Void
+    ) {
+        let (call, version) = (poller.call, poller.version)
+        guard options.isEmpty || call.accept(unless: Validation.version(options: options)) else { return }
+        guard !version.isUnversioned else { return accept(unversioned: call, capabilities) ? poll() : () }
+        guard !poller.isSticky, dispatcher.isLeading,
+            engine.namespaces[namespace]?.has(poller.key.name, type, in: version) != true
+        else { return poll() }
+        guard hasDeployments(call) else { return }
+        let join = JoinVersion(
+            version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
+        dispatcher.propose(workflows.command(.join(join), in: namespace), in: namespace) { result in
+            if call.succeeded(result) != nil, !endsPoll(call, of: poller.workerKey) { poll() }
+        }
+    }
+
+    /// A worker that asks for versioning must not get the tasks of workers without a version. False: the call has failed.
+    private func accept(unversioned call: any ServiceCall, _ capabilities: [UInt8]) -> Bool {
+        guard !capabilities.isEmpty,
+            (try? Temporal.WorkerVersionCapabilities(decoding: capabilities))?.useVersioning == true
+        else { return true }
+        call.fail(
+            .unimplemented,
+            "Raftoral has no versioning by build ids: give the worker a deployment version, as docs/temporal/deployments.md says"
+        )
+        return false
+    }
+
+    /// Nodes of release 0.2.0 would apply the entry without its versioning. False: the call has failed.
+    func hasDeployments(_ call: any ServiceCall) -> Bool {
+        if engine.rules.readsStore { return true }
+        call.fail(.unavailable, "worker deployments wait until all nodes run this release: upgrade them")
+        return false
+    }
+}
+
+extension Validation {
+    fileprivate static func version(options: [UInt8]) -> String? {
+        guard let options = try? Temporal.WorkerDeploymentOptions(decoding: options),
+            options.workerVersioningMode == .versioned
+        else { return nil }
+        return version(deployment: options.deploymentName, build: options.buildID)
+    }
+}
+
+extension Workflows {
+    /// On the leader. Names the versions that a new one may replace, if the deployment is full.
+    package func command(_ action: ExecutionCommand.Deployment.Action, in name: String) -> ExecutionCommand {
+        guard let record = engine.namespaces[name]?.deployments?[action.deploymentName],
+            record.versions.count >= Deployments.versionCountMax
+        else { return .deployment(.init(action: action)) }
+        let unpolled = record.versions.filter { !mayHaveWorkers($0, of: record) }
+        return .deployment(.init(action: action, unpolledBuildIDs: unpolled.map(\.buildID)))
+    }
+
+    /// On the leader. A new one does not know the workers before they have polled again.
+    package func mayHaveWorkers(_ version: VersionRecord, of deployment: DeploymentRecord) -> Bool {
+        version.queues.contains { queue in
+            let key = TaskQueueKey(queue, version, deployment)
+            let workers = queue.type == .nexus ? nexus.queues.queues[key]?.workers : dispatcher.queues[key]
+            return !dispatcher.knowsPollers
+                || workers?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
+        }
+    }
+
+    /// On the leader. The queues with the figures of those tasks that go to the version.
+    package func describe(
+        _ queues: [VersionQueue], of version: VersionRecord, _ deployment: DeploymentRecord, for call: any ServiceCall,
+        completion: @escaping ([Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue]) -> Void
+    ) {
+        let found = queues.map {
+            QueueDescription(TaskQueueKey($0, version, deployment), $0.type, self, isOfAllVersions: false)
+        }
+        countBacklogs(of: found, for: call) { described in
+            completion(
+                described.map {
+                    .init(
+                        name: $0.queue.key.name, type: $0.type, stats: $0.stats, statsByPriorityKey: $0.statsByPriority)
+                })
+        }
+    }
+}
+
+extension TaskQueueKey {
+    /// The queues of Nexus tasks are apart from all others, and have keys as those of activities.
+    init(_ namespace: Namespace.Number, name: String, type: Temporal.TaskQueueType) {
+        self.init(namespace, name: name, kind: type == .activity || type == .nexus ? .activity : .workflow)
+    }
+
+    fileprivate init(_ queue: VersionQueue, _ version: VersionRecord, _ deployment: DeploymentRecord) {
+        self = TaskQueueKey(deployment.namespace, name: queue.name, type: queue.type)
+            .of(WorkerVersion(deployment: deployment.name, build: version.buildID))
+    }
+}
+
+extension Temporal.TaskQueueVersioningInfo {
+    init(_ routing: QueueRouting?) {
+        let routing = routing ?? QueueRouting()
+        self.init(
+            currentVersion: routing.current.legacyText,
+            updateTime: routing.changedMilliseconds == 0 ? .never : .init(milliseconds: routing.changedMilliseconds),
+            currentDeploymentVersion: routing.current.message, rampingDeploymentVersion: routing.ramping?.message,
+            rampingVersion: routing.ramping?.legacyText ?? "", rampingVersionPercentage: routing.percentage)
+    }
+}

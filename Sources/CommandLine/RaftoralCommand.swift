@@ -76,7 +76,7 @@ struct RaftoralCommand: ParsableCommand {
         version: Version.text,
         subcommands: [
             ServeCommand.self, WorkflowCommand.self, StatusCommand.self, ScheduleCommand.self, BatchCommand.self,
-            ActivityCommand.self, QueueCommand.self,
+            ActivityCommand.self, QueueCommand.self, DeploymentCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self,

@@ -1,0 +1,219 @@
+import ArgumentParser
+import RaftoralTemporalMessages
+
+/// `raftoral deployment …`, by the calls of Temporal's API.
+package struct DeploymentCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "deployment", abstract: "Choose which version of your workers gets the work.",
+        discussion: "A worker deployment and its versions appear when their workers poll.",
+        subcommands: [List.self, Describe.self, SetCurrent.self, Ramp.self, Pin.self, Unpin.self, Delete.self])
+
+    package init() {}
+
+    struct Target: ParsableArguments {
+        @Argument(help: "The deployment's name.") var name: String
+        @OptionGroup var scope: NamespaceOption
+    }
+
+    /// What a change of the routing takes.
+    struct Change: ParsableArguments {
+        @Option(help: "The build id of the version.") var build: String?
+        @Flag(help: "Instead, the workers without a version.") var unversioned = false
+        @Flag(help: "Also if the version has no workers, or lacks a busy task queue.") var force = false
+        @Option(help: "Who changes it. A deployment with a manager takes only that one.") var identity = "raftoral"
+
+        var isNamed: Bool { (build?.isEmpty == false) != unversioned }
+    }
+
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "List the worker deployments.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var request = Temporal.ListWorkerDeploymentsRequest(namespace: scope.name)
+            var views: [DeploymentView] = []
+            repeat {
+                let page = try await client.call(request)
+                views += page.workerDeployments.map { DeploymentView($0.name, $0.routingConfig) }
+                request.nextPageToken = page.nextPageToken
+            } while !request.nextPageToken.isEmpty
+            guard options.output == .table else { return Console.json(["deployments": views]) }
+            Console.table(["DEPLOYMENT", "CURRENT", "RAMPING"], views.map { [$0.name, $0.currentText, $0.rampText] })
+        }
+    }
+
+    struct Describe: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Show the versions, and the runs pinned to each.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) { try await client.show(target) }
+    }
+
+    struct SetCurrent: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Send new and auto-upgrading workflows to a version.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @OptionGroup var change: Change
+
+        func validate() throws { if !change.isNamed { throw ValidationError("Give either --build or --unversioned.") } }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.SetWorkerDeploymentCurrentVersionRequest(
+                namespace: target.scope.name, deploymentName: target.name, buildID: change.build ?? "",
+                identity: change.identity, ignoreMissingTaskQueues: change.force, allowNoPollers: change.force)
+            _ = try await client.call(request, kind: .write)
+            try await client.show(target)
+        }
+    }
+
+    struct Ramp: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Send a share of them to another version.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @OptionGroup var change: Change
+        @Option(help: "The share of the workflow ids, from 0 to 100.") var percent: Float?
+        @Flag(help: "Instead, end the ramp.") var end = false
+
+        func validate() throws {
+            let isEnd = end && change.build == nil && !change.unversioned && percent == nil
+            guard isEnd || !end && change.isNamed && percent != nil else {
+                throw ValidationError("Give --percent with either --build or --unversioned, or give only --end.")
+            }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.SetWorkerDeploymentRampingVersionRequest(
+                namespace: target.scope.name, deploymentName: target.name, buildID: change.build ?? "",
+                percentage: percent ?? 0, identity: change.identity, ignoreMissingTaskQueues: change.force,
+                allowNoPollers: change.force)
+            _ = try await client.call(request, kind: .write)
+            try await client.show(target)
+        }
+    }
+
+    struct Pin: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Pin a running workflow to a version, whatever its code says.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @Option(help: "The build id of the version.") var build: String
+        @Option(help: "The workflow's id.") var id: String
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let pin = Temporal.VersioningOverride.PinnedOverride(
+                behavior: .pinned, version: .init(buildID: build, deploymentName: target.name))
+            try await client.setOverride(
+                .init(override: .pinned(pin)), of: id, in: target.scope, "is pinned to \(target.name):\(build)")
+        }
+    }
+
+    struct Unpin: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Remove the override of a running workflow.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @Option(help: "The workflow's id.") var id: String
+        @Flag(help: "Instead, make it follow the current version, whatever its code says.") var autoUpgrade = false
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await client.setOverride(
+                autoUpgrade ? .init(override: .autoUpgrade(true)) : nil, of: id, in: scope,
+                autoUpgrade ? "upgrades automatically" : "has the versioning behavior of its code")
+        }
+    }
+
+    struct Delete: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete an unused version, or a deployment without versions.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @Option(help: "Only the version with this build id.") var build: String?
+        @Flag(help: "Also if open workflows are pinned to the version.") var force = false
+        @Option(help: "Who deletes it. A deployment with a manager takes only that one.") var identity = "raftoral"
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            if let build {
+                let request = Temporal.DeleteWorkerDeploymentVersionRequest(
+                    namespace: target.scope.name, deploymentVersion: .init(buildID: build, deploymentName: target.name),
+                    skipDrainage: force, identity: identity)
+                _ = try await client.call(request, kind: .write)
+            } else {
+                let request = Temporal.DeleteWorkerDeploymentRequest(
+                    namespace: target.scope.name, deploymentName: target.name, identity: identity)
+                _ = try await client.call(request, kind: .write)
+            }
+            let name = target.name + (build.map { ":" + $0 } ?? "")
+            Console.answer(options.output, ["deleted": name], "\(name) is deleted")
+        }
+    }
+}
+
+extension ClusterClient {
+    fileprivate func setOverride(
+        _ forced: Temporal.VersioningOverride?, of id: String, in scope: NamespaceOption, _ outcome: String
+    ) async throws(ClientFailure) {
+        let request = Temporal.UpdateWorkflowExecutionOptionsRequest(
+            namespace: scope.name, workflowExecution: .init(workflowID: id),
+            workflowExecutionOptions: .init(versioningOverride: forced?.encoded() ?? []),
+            updateMask: .init(paths: ["versioning_override"]), identity: "raftoral")
+        _ = try await call(request, kind: .write)
+        Console.answer(options.output, ["workflow": id, "outcome": outcome], "\(id) \(outcome)")
+    }
+
+    fileprivate func show(_ target: DeploymentCommand.Target) async throws(ClientFailure) {
+        let request = Temporal.DescribeWorkerDeploymentRequest(
+            namespace: target.scope.name, deploymentName: target.name)
+        let info = try await call(request).workerDeploymentInfo ?? .init()
+        var versions: [DeploymentView.Version] = []
+        for summary in info.versionSummaries {
+            let build = summary.deploymentVersion?.buildID ?? ""
+            let escaped = "\(target.name):\(build)".utf8.flatMap { "'\\".utf8.contains($0) ? [$0, $0] : [$0] }
+            let count = Temporal.CountWorkflowExecutionsRequest(
+                namespace: target.scope.name,
+                query: "TemporalWorkerDeploymentVersion = '\(String(decoding: escaped, as: UTF8.self))' "
+                    + "AND TemporalWorkflowVersioningBehavior = 'Pinned' AND CloseTime IS NULL")
+            let isUnused = [.drained, .inactive, .created].contains(summary.status)
+            versions.append(
+                .init(build: build, status: "\(summary.status)", pinned: isUnused ? 0 : try await call(count).count))
+        }
+        var view = DeploymentView(info.name, info.routingConfig)
+        (view.versions, view.manager) = (versions, info.managerIdentity.isEmpty ? nil : info.managerIdentity)
+        guard options.output == .table else { return Console.json(view) }
+        Console.show("\(view.name): current \(view.currentText), ramping \(view.rampText)")
+        if let manager = view.manager { Console.show("manager: \(manager)") }
+        Console.table(["BUILD", "STATUS", "PINNED RUNS"], versions.map { [$0.build, $0.status, "\($0.pinned)"] })
+    }
+}
+
+private struct DeploymentView: Encodable {
+    struct Version: Encodable {
+        var build, status: String
+        var pinned: Int64
+    }
+
+    var name: String
+    /// Build ids. Empty: the workers without a version.
+    var current: String
+    var ramping: String?
+    var percent: Float?
+    var manager: String?
+    var versions: [Version]?
+
+    init(_ name: String, _ routing: Temporal.RoutingConfig?) {
+        (self.name, current) = (name, routing?.currentDeploymentVersion?.buildID ?? "")
+        guard let routing, !routing.rampingVersion.isEmpty else { return }
+        (ramping, percent) = (routing.rampingDeploymentVersion?.buildID ?? "", routing.rampingVersionPercentage)
+    }
+
+    var currentText: String { current.isEmpty ? "(unversioned)" : current }
+    var rampText: String { ramping.map { "\($0.isEmpty ? "(unversioned)" : $0) at \(percent ?? 0) %" } ?? "none" }
+}

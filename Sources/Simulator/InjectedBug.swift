@@ -124,6 +124,7 @@ public struct InjectedBug: Sendable {
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
+        scenarioBug("pinned runs follow the current version", .forgetsPins, .versions),
         scenarioBug("dead tasks stay in their queues", .keepsDeadTasks, .rate),
         // The disk.
         bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = .lyingDisk },

@@ -10,6 +10,8 @@ final class ScenarioWorker {
     private let queue: String
     private let polls: NodeConnection
     private let answers: NodeConnection
+    /// `temporal.api.deployment.v1.WorkerDeploymentOptions`
+    var deploymentOptions: [UInt8] = []
     private var onTask: (WorkflowTask) -> Void = { _ in }
 
     /// - Parameter connection: for all its calls. Nil: it polls at one node and answers at another one.
@@ -27,7 +29,8 @@ final class ScenarioWorker {
 
     private func poll() {
         let request = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: "default", taskQueue: .init(name: queue, kind: .normal), identity: queue)
+            namespace: "default", taskQueue: .init(name: queue, kind: .normal), identity: queue,
+            deploymentOptions: deploymentOptions)
         client.call(Path.pollWorkflowTaskQueue, request, WorkflowTask.self, over: polls, waitSeconds: 5) {
             [unowned self] result in
             poll()

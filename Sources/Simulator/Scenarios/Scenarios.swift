@@ -24,6 +24,8 @@ public enum ScenarioKind: Sendable {
     case retention
     /// Runs and their activities wait for limits.
     case limits
+    /// A worker deployment ramps to another version and back.
+    case versions
     /// A batch job signals some runs.
     case batch
     /// Activities without a workflow fail once, and then complete.
@@ -36,7 +38,8 @@ public enum ScenarioKind: Sendable {
     public static let ordinary: [ScenarioKind] = [
         .pause,
         .activities,
-        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .retention, .limits, .batch, .priorities, .schedule,
+        .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
+        .schedule,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -50,6 +53,7 @@ public enum ScenarioKind: Sendable {
         case .rate: RateScenario(client)
         case .retention: RetentionScenario(client)
         case .limits: LimitScenario(client)
+        case .versions: VersionScenario(client)
         case .batch: BatchScenario(client)
         case .activities: ActivityScenario(client)
         case .priorities: PriorityScenario(client)

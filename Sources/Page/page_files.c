@@ -35,6 +35,10 @@ static const uint8_t file_cluster_js[] = {
 #embed "files/cluster.js"
 };
 
+static const uint8_t file_deployments_js[] = {
+#embed "files/deployments.js"
+};
+
 static const uint8_t file_dialog_js[] = {
 #embed "files/dialog.js"
 };
@@ -116,6 +120,7 @@ static const raftoral_page_file files[] = {
     {"batches.js", file_batches_js, sizeof file_batches_js},
     {"bulk.js", file_bulk_js, sizeof file_bulk_js},
     {"cluster.js", file_cluster_js, sizeof file_cluster_js},
+    {"deployments.js", file_deployments_js, sizeof file_deployments_js},
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},
     {"format.js", file_format_js, sizeof file_format_js},

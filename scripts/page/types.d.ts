@@ -295,6 +295,13 @@ interface Calls {
   ResetActivityExecution: object;
   PauseActivityExecution: object;
   UnpauseActivityExecution: object;
+  ListWorkerDeployments: Paged & { workerDeployments?: Strings<"name">[] };
+  DescribeWorkerDeployment: {
+    workerDeploymentInfo?: Strings<"name"> & {
+      routingConfig?: { rampingVersionPercentage?: number };
+      versionSummaries?: (Strings<"status" | "createTime"> & { deploymentVersion?: Strings<"buildId"> })[];
+    };
+  };
   ListSchedules: Paged & { schedules?: ScheduleEntry[] };
   DescribeSchedule: {
     schedule?: Schedule;

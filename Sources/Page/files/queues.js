@@ -1,4 +1,5 @@
 // Task queues, also those that nobody polls, and the workers.
+import { readDeployments } from "./deployments.js";
 import { h } from "./dom.js";
 import { count, int, plural, quote, words } from "./format.js";
 import { empty, heading, link, muted, name, state, table, when } from "./parts.js";
@@ -49,8 +50,11 @@ export function queues(visit) {
   let listed;
   /** @type {Calls["ListWorkers"]} */
   let workers = {};
+  /** @type {Child} */
+  let deployments;
   visit.poll(async () => {
     [listed, workers] = await Promise.all([visit.call("ListQueues"), visit.call("ListWorkers", { pageSize: WORKER_COUNT_MAX })]);
+    if (!only) deployments = await readDeployments(visit);
   });
 
   return () => {
@@ -67,6 +71,7 @@ export function queues(visit) {
         "Tasks a second.number", "Last poll.number"], shown.map(queueRow))
         : empty("No queue has workers or work", h("p", "A queue appears when a worker polls it, or a task waits in it.")),
       Boolean(listed.omittedCount) && h("p.muted", `and ${plural(listed.omittedCount, "further queue")}`),
+      deployments,
       reports.length > 0 && [h("h2", "Workers"), table("workers", ["Worker.main", "Queue", "Host", "SDK and build.wide",
         "Free for workflows.number", "Free for activities.number", "Heartbeat.number"], reports.map(workerRow))],
       workers.nextPageToken && h("p.muted", `These are the first ${WORKER_COUNT_MAX} workers. "temporal worker list" shows all.`),

@@ -1,7 +1,8 @@
 """The scenes of schedules, batch jobs and the settings of queues. temporal_scenes.py says what a scene is."""
 
-from temporal_player import LONG, payloads
+from temporal_player import LONG, payload, payloads
 from temporal_scenes import ATTRIBUTES, MEMO, scene
+from versioned_player import PINNED, VersionedPlayer
 
 
 @scene
@@ -69,3 +70,42 @@ def queue_settings(p):
     p.call("UpdateTaskQueueConfig", update_queue_rate_limit=rate, update_fairness_key_rate_limit_default=rate, **own)
     p.call("UpdateTaskQueueConfig", update_queue_rate_limit={"reason": "none"}, set_fairness_weight_overrides={"a": 2}, **own)
     p.attempt("UpdateTaskQueueConfig", update_queue_rate_limit=rate, **own | {"task_queue_type": "TASK_QUEUE_TYPE_WORKFLOW"})
+
+
+@scene
+def worker_deployments(p):
+    versioned = VersionedPlayer(p.channel, p.name)
+    versioned.join("1", kinds=["Workflow"])
+    p.call("SetWorkerDeploymentCurrentVersion", **versioned.version("1"))
+    p.call("CreateWorkerDeploymentVersion", deployment_version=versioned.version("2"))
+    p.call("SetWorkerDeploymentRampingVersion", **versioned.version("2"), ignore_missing_task_queues=True)
+    p.call("SetWorkerDeploymentManager", deployment_name=p.name, manager_identity="player")
+    entries = {"upsert_entries": {"commit": payload("abc")}}
+    p.call("UpdateWorkerDeploymentVersionMetadata", deployment_version=versioned.version("1"), **entries)
+    p.call("DescribeWorkerDeploymentVersion", deployment_version=versioned.version("1"))
+    p.until(
+        lambda found: found.worker_deployment_info.routing_config_update_state == 2,
+        "DescribeWorkerDeployment",
+        deployment_name=p.name,
+    )
+    p.until(lambda page: any(each.ramping_version_summary.version for each in page.worker_deployments), "ListWorkerDeployments")
+    p.start(versioning_override=versioned.pin("1"))
+    task = p.until(
+        lambda task: task.task_token, "PollWorkflowTaskQueue", task_queue=p.queue, deployment_options=versioned.options("1")
+    )
+    p.call(
+        "RespondWorkflowTaskCompleted",
+        task_token=task.task_token,
+        deployment_options=versioned.options("1"),
+        versioning_behavior=PINNED,
+    )
+    change = {"workflow_execution_options": {"priority": {"priority_key": 1}}, "update_mask": {"paths": ["priority"]}}
+    p.call("UpdateWorkflowExecutionOptions", workflow_execution=p.execution, **change)
+    p.history()
+    p.describe()
+    other = {"deployment_name": p.name + "_other", "build_id": "1"}
+    p.attempt("DescribeWorkerDeploymentVersion", deployment_version=other)
+    p.call("CreateWorkerDeployment", deployment_name=other["deployment_name"])
+    p.attempt("CreateWorkerDeployment", deployment_name=other["deployment_name"])
+    p.call("DeleteWorkerDeploymentVersion", deployment_version=other)
+    p.call("DeleteWorkerDeployment", deployment_name=other["deployment_name"])

@@ -8,14 +8,14 @@ from reference_data import reference_folder
 
 # The cases that differ, by reason: patterns for their names.
 DIFFERENT = {
-    "needs a feature that we do not have": ["alone-*", "worker-deployments"],
+    "needs a feature that we do not have": ["alone-*"],
     "was recorded with a server that had the feature turned off": ["pause"],
     "shows capabilities that we do not have": ["cluster-system-json", "namespace-describe-json", "namespace-list-json"],
     "shows the stores, failover versions or partitions of Temporal's server": [
         "cluster-describe", "cluster-describe-json", "cluster-list", "queue-partitions",
     ],
     "our lists also have the first run, and the history size of running workflows": ["list-json"],
-    "has the build ids of polls, which SDKs send in full only to servers with worker versioning": ["show-json"],
+    "has the build ids of polls, which SDKs send in full only to servers that version by build ids": ["show-json"],
     "Temporal's server still calls the run running that has ended": ["schedule-recent-json"],
     "prints another form if an activity starts and ends in the same millisecond": ["trace"],
 }  # fmt: skip

@@ -208,14 +208,14 @@ def test_a_start_is_accepted_up_to_a_limit(call, fields, limit, words):
     assert words in failure(lambda: call.start(**fields(limit + 1))).details()
 
 
-CHILD = {"workflow_id": "c", "workflow_type": {"name": "T"}, "versioning_override": {"auto_upgrade": True}}
+CHILD = {"workflow_id": "c", "workflow_type": {"name": "T"}, "time_skipping_config": {"enabled": True}}
 TIMER = {"timer_id": "t" * 1001, "start_to_fire_timeout": {"seconds": 1}}
 
 
 @pytest.mark.parametrize(
     ("command", "cause", "words"),
     [
-        ({"start_child_workflow_execution_command_attributes": CHILD}, "FEATURE_DISABLED", "no worker versioning yet"),
+        ({"start_child_workflow_execution_command_attributes": CHILD}, "FEATURE_DISABLED", "no time skipping yet"),
         ({"schedule_nexus_operation_command_attributes": {}}, "FEATURE_DISABLED", "no Nexus yet"),
         ({"start_timer_command_attributes": TIMER}, "BAD_START_TIMER_ATTRIBUTES", "TimerId length exceeds limit."),
         ({"cancel_timer_command_attributes": {"timer_id": "\0"}}, "WORKFLOW_WORKER_UNHANDLED_FAILURE", "timer_id"),

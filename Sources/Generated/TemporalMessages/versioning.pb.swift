@@ -272,7 +272,7 @@ public struct RunVersioning: ComparedByEncoding {
     public var isTargetChanged: Bool
     /// The target of which a workflow task has told.
     public var notifiedTarget: String?
-    /// An earlier run was told of it, and has continued on its own version.
+    /// An earlier run has learned of it, and has continued on its own version.
     public var declinedTarget: String?
     /// The last ones.
     public var usedVersions: [String]

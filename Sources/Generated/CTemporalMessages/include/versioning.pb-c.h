@@ -216,7 +216,7 @@ struct  Raftoral__Engine__RunVersioning
   Raftoral__Engine__RunVersioning__DeclinedTargetCase _declined_target_case;
   union {
     /*
-     * an earlier run was told of it, and has continued on its own version
+     * an earlier run has learned of it, and has continued on its own version
      */
     char *declined_target;
   };

@@ -52,6 +52,7 @@ final class RandomCommands {
         case 5..<13: (command, namespace) = (start(), one("", "", "shop"))
         case 13..<16: command = changeLimits(of: run)
         case 16..<30: command = run.map(request) ?? start()
+        case 30..<35: (command, namespace) = (aboutStandaloneActivity(), one("", "", "shop"))
         default:
             guard let run else { return .own(startFunction()) }
             if run.isFunction, draw(8) > 0, run.activities.isEmpty || draw(2) == 0 { return .own(execute(run)) }
@@ -128,6 +129,33 @@ final class RandomCommands {
             options.restoreOriginal = true
             return .activityOptions(.init(request: options))
         default: return .signal(.init(request: signal(name(run))))
+        }
+    }
+
+    /// Its ids are those of the workflows.
+    private func aboutStandaloneActivity() -> ExecutionCommand {
+        let named = name(one(anyRun, engine.cache.runs.last { $0.kind == .activity }))
+        let (id, runID) = (named.workflowID, named.runID)
+        switch draw(14) {
+        case 0: return .cancelStandaloneActivity(.init(request: .init(activityID: id, runID: runID)))
+        case 1: return .terminateStandaloneActivity(.init(request: .init(activityID: id, runID: runID)))
+        case 2: return .deleteStandaloneActivity(.init(request: .init(activityID: id, runID: runID)))
+        case 3: return .pauseActivity(.init(request: .init(activityID: id, runID: runID)))
+        case 4: return .unpauseActivity(.init(request: .init(activityID: id, runID: runID)))
+        case 5: return .resetActivity(.init(request: .init(activityID: id, runID: runID, restoreOriginalOptions: true)))
+        case 6: return .endActivity(.init(target: .init(runID: runID, activityID: id), outcome: .completed))
+        case 7:
+            let request = Temporal.UpdateActivityExecutionOptionsRequest(
+                activityID: id, runID: runID, activityOptions: .init(startDelay: one(nil, duration)),
+                updateMask: .init(paths: ["start_delay"]))
+            return .activityOptions(.init(request: request))
+        default:
+            let request = Temporal.StartActivityExecutionRequest(
+                requestID: "r\(draw(20))", activityID: workflowID, activityType: .init(name: "a"),
+                taskQueue: .init(name: "q"), scheduleToCloseTimeout: duration, retryPolicy: retry, input: bytes,
+                idReusePolicy: one(.allowDuplicate, .rejectDuplicate), idConflictPolicy: one(.fail, .useExisting),
+                startDelay: one(nil, nil, duration))
+            return .startStandaloneActivity(.init(runID: "run \(count)", request: request))
         }
     }
 

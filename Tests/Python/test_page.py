@@ -409,6 +409,23 @@ def test_no_row_moves_under_the_pointer(tab, node, player):
     expect(tab.main.locator("td.main").first).to_have_text(newer.name)
 
 
+# MARK: - Activities without a workflow
+
+
+@by_both
+def test_an_activity_without_a_workflow_is_found_paused_and_terminated(tab, player, by):
+    fields = {"activity_type": {"name": MARKUP}, "task_queue": player.queue, "start_to_close_timeout": {"seconds": 60}}
+    run = player.call("StartActivityExecution", activity_id=player.name, input=payloads(ODD), start_delay={"seconds": 9000}, **fields)
+    tab.open("activities", q=f"RunId = '{run.run_id}'")
+    tab.shows(MARKUP, "its start time")
+    tab.main.locator("tbody a").click()
+    for action, status in ("Pause", "Paused"), ("Terminate", "Terminated"):
+        tab.begin(action)
+        tab.confirm(by)
+        tab.shows(status, within=tab.main.locator(".title"))
+    assert tab.page.locator("img[src=x], b").count() == 0 and tab.overflow() <= 0
+
+
 # MARK: - All views
 
 

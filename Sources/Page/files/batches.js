@@ -24,6 +24,7 @@ function row(job) {
   const { jobId = "", query } = job;
   const [total, done, failed] = [job.totalOperationCount, job.completeOperationCount, job.failureOperationCount].map(int);
   const word = words(job.state, "STATE");
+  const list = /(TERMINATE|CANCEL|DELETE)_ACTIVITY/.test(job.operationType ?? "") ? "activities" : "workflows";
   const share = word === "completed" ? 1 : (done + failed) / (total || 1);
   return h("li.problem.job", { key: jobId },
     word === "running" ? state("open", "Running")
@@ -32,7 +33,7 @@ function row(job) {
       h("p", h("a.summary", { href: href("batches", { job: jobId }) }, capital(words(job.operationType, "TYPE"))), " ", job.reason),
       h("p.progress", h("progress", { value: share, "aria-label": "Progress" }),
         `${count(done)} of ${count(total)} done`, failed > 0 && h("span.failed", `, ${count(failed)} failed`)),
-      h("p.meta", dotted(id(clip(jobId, 40)), query && id(query, href(/(TERMINATE|CANCEL|DELETE)_ACTIVITY/.test(job.operationType ?? "") ? "activities" : "workflows", { q: query })), job.identity && `by ${job.identity}`,
+      h("p.meta", dotted(id(clip(jobId, 40)), query && id(query, href(list, { q: query })), job.identity && `by ${job.identity}`,
         ["started ", when(job.startTime)]))),
     h("div.buttons", word === "running" && actionButton("Stop", () => stop(jobId))));
 }

@@ -20,7 +20,9 @@ const WAITS = {
  */
 export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities }) {
   if (taskQueue === FUNCTION_QUEUE || isDown()) return null;
-  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
+  if (reason === "WAIT_REASON_ACTIVITY_FAILS") {
+    return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
+  }
   if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue &&
     h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");

@@ -45,6 +45,33 @@ def pauses(p):
 
 
 @scene
+def activities_without_a_workflow(p):
+    own = {"activity_id": p.name}
+    start = own | {"activity_type": {"name": "Pack"}, "task_queue": p.queue, "start_to_close_timeout": LONG, "input": payloads(1)}
+    parts = dict.fromkeys(["include_input", "include_outcome", "include_heartbeat_details", "include_last_failure"], True)
+    query = f"ActivityId = '{p.name}'"
+    p.attempt("DescribeActivityExecution", **own)
+    p.call("StartActivityExecution", search_attributes=ATTRIBUTES, schedule_to_close_timeout=LONG, **start)
+    p.attempt("StartActivityExecution", **start)
+    p.call("PauseActivityExecution", **own)
+    p.call("DescribeActivityExecution", **own | parts)
+    p.call("UnpauseActivityExecution", **own)
+    token = p.activity_task().task_token
+    p.call("RecordActivityTaskHeartbeat", task_token=token, details=payloads(2))
+    p.call("RespondActivityTaskCompleted", task_token=token, result=payloads(3))
+    p.call("PollActivityExecution", **own)
+    p.call("DescribeActivityExecution", **own | parts)
+    p.until(lambda page: page.executions and page.executions[0].HasField("close_time"), "ListActivityExecutions", query=query)
+    p.call("CountActivityExecutions", query=f"{query} GROUP BY ExecutionStatus")
+    for method in ("RequestCancelActivityExecution", "TerminateActivityExecution"):
+        p.attempt(method, **own)
+        p.call("StartActivityExecution", start_delay=LONG, **start)
+        p.call(method, reason="r", **own)
+        p.call("DescribeActivityExecution", **own | parts)
+    p.call("DeleteActivityExecution", **own)
+
+
+@scene
 def batch_jobs(p):
     query = {"visibility_query": f"WorkflowId STARTS_WITH '{p.name}'", "reason": "r"}
     for name in "abc":

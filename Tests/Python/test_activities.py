@@ -57,8 +57,8 @@ class Jobs(Player):
         found = self.call("DescribeTaskQueue", task_queue=self.queue, task_queue_type=2, report_stats=True)
         return found.stats.approximate_backlog_count
 
-    def listed(self, query="1", **fields):
-        query = f"TaskQueue = '{self.name}'" + ("" if query == "1" else f" AND {query}")
+    def listed(self, query="", **fields):
+        query = f"TaskQueue = '{self.name}'" + (query and f" AND {query}")
         return [row.activity_id for row in self.call("ListActivityExecutions", query=query, **fields).executions]
 
     def total(self, query="", **fields):
@@ -172,6 +172,7 @@ def test_pause_reset_and_another_queue(jobs):
     jobs.add(retry_policy={"initial_interval": LONG})
     assert [jobs.do("Pause", request_id=name) for name in "aab"] == [StatusCode.OK] * 2 + [StatusCode.FAILED_PRECONDITION]
     assert (jobs.state(), jobs.backlog()) == ("PAUSED", 0)
+    assert (jobs.listed("ExecutionStatus = 'Paused'"), jobs.listed("ExecutionStatus = 'Running'")) == ([jobs.name], [])
     assert [jobs.do("Unpause") for _ in range(2)] == [StatusCode.OK, StatusCode.FAILED_PRECONDITION]
     jobs.fail(jobs.activity_task())
     assert jobs.found().info.attempt == 2 and jobs.do("Reset") == StatusCode.OK
@@ -256,8 +257,8 @@ def test_the_commands_and_the_diagnosis(jobs, loaded):
         return loaded.command("activity", *words)
 
     activity("start", "--type", "Ship", "--task-queue", jobs.name, "--id", jobs.name, "--input", '{"n":1}', "--priority", "2")
-    jobs.fail(jobs.activity_task())
-    jobs.fail(jobs.activity_task())
+    for _ in range(2):
+        jobs.fail(jobs.activity_task())
     assert 'stuck: Activity Ship keeps failing: Busy "no"' in activity("describe", jobs.name)
     overview = json.loads(loaded.processes.run("status", "--output", "json", "--address", loaded.node.address)[1])
     [problem] = [problem for problem in overview["problems"] if problem["workflowID"] == jobs.name]

@@ -8,7 +8,6 @@ from reference_data import reference_folder
 
 # The cases that differ, by reason: patterns for their names.
 DIFFERENT = {
-    "needs a feature that we do not have": ["alone-*"],
     "was recorded with a server that had the feature turned off": ["pause"],
     "shows capabilities that we do not have": ["cluster-system-json", "namespace-describe-json", "namespace-list-json"],
     "shows the stores, failover versions or partitions of Temporal's server": [

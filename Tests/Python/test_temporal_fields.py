@@ -14,6 +14,8 @@ from public_api import PATHS, REPOSITORY, RULES, Caller, encoded, request_table
 
 short_name = request_table.short_name
 FOLDER = REPOSITORY / "proto/temporal"
+# Public messages that are decoded as another one with the same name and fields.
+TWINS = {"temporal.api.common.v1.OnConflictOptions": "temporal.api.workflow.v1.OnConflictOptions"}
 ADVICE = 'see docs/temporal/temporal.md, "What does not work yet"'
 
 
@@ -65,7 +67,7 @@ def blocks_with(head):
 
 def commands_with(request):
     """Patterns for the Swift types and cases of those commands of the log that contain the request."""
-    text = (FOLDER / "engine.proto").read_text()
+    text = (FOLDER / "engine.proto").read_text() + (FOLDER / "standalone.proto").read_text()
     for message in re.findall(rf"^message (\w+) \{{[^}}]*\.{request.name} ", text, re.MULTILINE):
         for case in re.findall(rf"^    {message} (\w+) =", text, re.MULTILINE):
             yield rf"(?i:(ExecutionCommand|case )\.{case.replace('_', '')})\b"
@@ -107,7 +109,7 @@ def decoded_fields(declared):
             continue
         seen.add(message)
         for field in message.fields:
-            own = declared.get((message.full_name, field.number))
+            own = declared.get((TWINS.get(message.full_name, message.full_name), field.number))
             if not message.GetOptions().map_entry:
                 yield field, own
             if own and own.type == Field.TYPE_MESSAGE:

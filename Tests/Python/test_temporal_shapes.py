@@ -21,14 +21,13 @@ from temporal_scenes import SCENES
 importlib.import_module("temporal_feature_scenes")
 
 # Temporal's server has these features turned off by default.
-SETTINGS = ["frontend.WorkflowPauseEnabled"]
+SETTINGS = ["activity.startDelayEnabled", "history.enableStandaloneActivityOperatorCommands", "frontend.WorkflowPauseEnabled"]
 FEATURES = [f"--dynamic-config-value={name}=true" for name in SETTINGS]
 
 # The differences that are accepted, by reason: patterns for their subjects.
 EXCEPTIONS = {
     "announces a feature that we do not have": [
         "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments", "Capabilities.nexus",
-        "Capabilities.standalone_activit*",
         "Capabilities.poller_autoscaling", "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],
@@ -37,6 +36,9 @@ EXCEPTIONS = {
         "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "*failover_version*",
         "ClusterMetadata.http_address",
         "NamespaceConfig.custom_search_attribute_aliases/*", "TaskIdBlock.*", "TaskQueueStatus.*_level",
+    ],
+    "describes how Temporal's server stores an activity without a workflow, or the SDK of its worker": [
+        "ActivityExecution*Info.state_*", "ActivityExecutionInfo.sdk_*", "SearchAttributes.indexed_fields/TemporalNamespaceDivision",
     ],
     "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [

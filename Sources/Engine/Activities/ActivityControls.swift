@@ -7,11 +7,14 @@ enum ActivityControl {
     case reset(Temporal.ResetActivityExecutionRequest)
     case options(Temporal.UpdateActivityExecutionOptionsRequest)
 
-    var names: (run: Temporal.WorkflowExecution, activityID: String, requestID: String) {
+    typealias Names = (run: Temporal.WorkflowExecution, activityID: String, requestID: String)
+
+    var names: Names {
         switch self {
-        case .pause(let request): (request.run, request.activityID, request.requestID)
-        case .unpause(let unpause): (unpause.request.run, unpause.request.activityID, unpause.request.requestID)
-        case .reset(let request): (request.run, request.activityID, request.requestID)
+        case .pause(let request): request.names
+        case .unpause(let unpause): unpause.request.names
+        case .reset(let request): request.names
+        // A repetition only sets the same options again.
         case .options(let request): (request.run, request.activityID, "")
         }
     }
@@ -225,14 +228,17 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
 }
 
 extension Temporal.PauseActivityExecutionRequest {
+    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
     var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
 }
 
 extension Temporal.UnpauseActivityExecutionRequest {
+    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
     var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
 }
 
 extension Temporal.ResetActivityExecutionRequest {
+    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
     var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
 }
 

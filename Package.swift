@@ -18,15 +18,15 @@ let imports: KeyValuePairs = [
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
-    "ProtoJSON": "Transport Protobuf Glibc",
-    "Web": "Transport ProtoJSON Router Cluster CMessages CPublicAPI Page Logging Glibc",
+    "ProtoJSON": "Transport Protobuf CMessages CPublicAPI Glibc",
+    "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
     "Workflows":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
     "Features":
-        "Storage Transport Protobuf Messages TemporalMessages ClusterClient Model Engine Router Cluster Workflows",
+        "Storage Transport Protobuf Messages TemporalMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
         "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",

@@ -14,6 +14,7 @@ package final class NodeContext {
     package let address: HostPort
     package let configuration: NodeConfiguration
     package let limits: Limits
+    package let allowedURLs: AllowedURLs
     package let environment: Environment
     package let clock: any Clock
     package let log: RateLimitedLogger
@@ -41,6 +42,8 @@ package final class NodeContext {
         self.configuration = configuration
         self.environment = environment
         limits = configuration.limits
+        // `RunningNode` does not start with a wrong pattern.
+        allowedURLs = (try? AllowedURLs(configuration.allowedURLs)) ?? AllowedURLs()
         clock = environment.clock
         log = RateLimitedLogger(logger, clock: clock, limits: limits.telemetry)
         random = SeededRandom(seed: environment.randomSeed)

@@ -119,6 +119,8 @@ public final class ExecutionMachine {
         if run.hasOperations || !run.state.operations.isEmpty {
             run.hasOperations = !run.state.operations.isEmpty
             change.effects.append(.nexusChanged(run.id.index))
+        } else if !run.state.callbacks.isEmpty, !run.openCallbacks.isEmpty {
+            change.effects.append(.nexusChanged(run.id.index))
         }
         cache.didChange(run)
         changedIndex = change.index

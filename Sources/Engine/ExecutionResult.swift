@@ -22,7 +22,7 @@ public enum ExecutionEffect: Equatable, Sendable {
     case routingChanged(Namespace.Number, queues: [String])
     /// The run waits for a limit, or does so no more.
     case admissionChanged(LogIndex)
-    /// A run has changed that has Nexus operations, or has had some until now.
+    /// A run has changed that has Nexus operations or open callbacks to URLs, or has had operations until now.
     case nexusChanged(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
     case updateRejected(LogIndex, updateID: String, failure: [UInt8])

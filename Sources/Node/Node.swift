@@ -22,6 +22,7 @@ public final class Node {
         WorkerDeployments.self,
         Batches.self,
         Nexus.self,
+        Outside.self,
         Schedules.self,
         Diagnosis.self,
         LegacyState.self,

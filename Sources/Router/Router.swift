@@ -67,6 +67,8 @@ package final class Router {
     package var obstacleToRuns: () -> String? = { nil }
     /// Hears of each caller that lacks the role for its call. Set it before `open`.
     package var onRefusal: (Caller, _ needed: Method.Role, GRPCStatus) -> Void = { _, _, _ in }
+    /// Serves the paths of HTTP that stand for no method. False: the path is none of them.
+    package var serveOtherHTTP: (HTTPExchange, RequestTarget) -> Bool = { _, _ in false }
 
     package let server: GRPCServer
     private var access: AccessControl?
@@ -208,6 +210,13 @@ package final class Router {
     package func caller(of call: any ServiceCall, has role: Method.Role, in namespace: String?) -> Bool {
         guard let access, let caller = call.origin else { return true }
         return access.refusal(of: caller, needing: role, in: namespace.map { .namespace($0) } ?? .cluster) == nil
+    }
+
+    /// For `serveOtherHTTP`. Without a namespace, the role for any will do.
+    package func refusal(of caller: Caller, needing role: Method.Role, in namespace: String?) -> GRPCStatus? {
+        let refusal = access?.refusal(of: caller, needing: role, in: namespace.map { .namespace($0) } ?? .any)
+        if let refusal { onRefusal(caller, role, refusal) }
+        return refusal
     }
 
     // MARK: - Calls

@@ -1,6 +1,5 @@
-import RaftoralCMessages
-import RaftoralCPublicAPI
 import RaftoralProtoJSON
+import RaftoralTransport
 
 /// Which method a URL stands for: by the annotations of Temporal's public API, or by its name under `/api/rpc/`.
 struct APIRoutes: Sendable {
@@ -30,19 +29,11 @@ struct APIRoutes: Sendable {
         let method: MethodType
     }
 
-    /// Made for the first request of the process. Temporal's packages are the public ones, because the node's own descriptors
-    /// have bytes in the place of payloads and failures.
-    static let shared = APIRoutes(
-        Schema(descriptorSets: [embedded(raftoral_public_descriptor_set), embedded(raftoral_descriptor_set)]))
+    /// Made for the first request of the process.
+    static let shared = APIRoutes(.embedded)
 
     let schema: Schema
     private let routes: [Route]
-
-    private static func embedded(_ find: (UnsafeMutablePointer<Int>?) -> UnsafePointer<UInt8>?) -> [UInt8] {
-        var count = 0
-        let start = find(&count)
-        return Array(UnsafeBufferPointer(start: start, count: count))
-    }
 
     private init(_ schema: Schema) {
         self.schema = schema

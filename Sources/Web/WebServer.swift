@@ -62,6 +62,7 @@ package final class WebServer {
         guard target.parameters.count <= Self.parameterCountMax else {
             return fail(.invalidArgument, "the URL has more than \(Self.parameterCountMax) parameters: send fewer")
         }
+        if router.serveOtherHTTP(exchange, target) { return }
         switch APIRoutes.shared.find(verb, target) {
         case .found(let match):
             guard let method = router.unaryMethod(match.method.path), method.role != .peer else {

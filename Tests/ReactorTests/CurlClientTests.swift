@@ -93,12 +93,13 @@ final class CurlClientTests: LoopTestCase {
         let long = String(repeating: "x: y\r\n", count: OutsideRequest.outsideHeaderByteCountMax / 5)
         for (answer, timeout, words) in [
             ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\no", 50, "no response within 50 ms"),
-            ("HTTP/1.1 200 OK\r\n\r\n123456789", 60_000, "the response has more than 8 bytes"),
             ("HTTP/1.1 200 OK\r\n" + long, 60_000, "the headers of the response have more"),
         ] as [(String, UInt64, String)] {
             let url = "http://127.0.0.1:\(try serve(answer).port)"
             assertFails(try post(request(url, timeout: .milliseconds(timeout))), words)
         }
+        let response = try post(request("http://127.0.0.1:\(try serve("HTTP/1.1 200 OK\r\n\r\n123456789").port)")).get()
+        XCTAssertTrue(response.status == 200 && response.isCut && response.body.isEmpty)
     }
 
     func testARefusedConnectionIsAFailure() throws {

@@ -23,7 +23,7 @@ package struct OutsideRequest {
     package let body: [UInt8]
     /// For everything from resolving the name to the last byte of the response.
     package var timeout: Nanoseconds
-    /// A response with a longer body is a failure.
+    /// Of a longer body nothing is kept.
     package let responseByteCountMax: Int
 
     package init(
@@ -66,6 +66,8 @@ package struct OutsideResponse {
     /// Names are lower-case.
     package var fields: HTTPFields
     package var body: [UInt8]
+    /// The body was too long, and is left out.
+    package var isCut = false
 
     package init(status: Int, fields: HTTPFields = [], body: [UInt8] = []) {
         self.status = status

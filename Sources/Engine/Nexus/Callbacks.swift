@@ -144,8 +144,9 @@ extension Validation {
             guard nexus.header.byteCount <= callbackHeaderByteCountMax else {
                 return "the header of a completion callback may have \(callbackHeaderByteCountMax) bytes"
             }
-            guard callback.isOfCluster else {
-                return "the URL of a completion callback must be \(NexusEndpoints.systemURL)"
+            guard callback.isOfCluster || ["http://", "https://"].contains(where: nexus.url.lowercased().hasPrefix)
+            else {
+                return "the URL of a completion callback must begin with http:// or https://"
             }
         }
         return nil

@@ -155,6 +155,7 @@ extension Execution {
 
 extension ExecutionMachine {
     func apply(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) throws(ExecutionRejection) {
+        guard end.callbackNumber == 0 else { return endCallbackAttempt(end, &change) }
         let run = try task(end.run)
         guard let place = run.place(ofOperation: end.scheduledEventID) else { throw .operationNotFound }
         update(run, &change) { run, change in

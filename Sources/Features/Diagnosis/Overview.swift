@@ -43,6 +43,7 @@ extension WaitSurvey {
         }
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
+        try addCallbackProblems(to: &overview, names)
         return overview
     }
 

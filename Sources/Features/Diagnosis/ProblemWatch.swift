@@ -23,6 +23,7 @@ final class ProblemWatch: GroupService {
     /// By their namespaces and filters.
     private var logged: [UTF8Key: WorkflowProblem] = [:]
     private var metrics = WaitMetrics()
+    private var failingCallbackCount: UInt64 = 0
 
     init(_ workflows: Workflows) { self.workflows = workflows }
 
@@ -34,7 +35,7 @@ final class ProblemWatch: GroupService {
         guard isOverdue || workflows.engine.cache.changedCount <= Self.storedRunCountMax else { return }
         checkAt = now + interval
         guard workflows.group.isLeader else {
-            (logged, metrics) = ([:], WaitMetrics())
+            (logged, metrics, failingCallbackCount) = ([:], WaitMetrics(), 0)
             return
         }
         let names = Dictionary(uniqueKeysWithValues: workflows.engine.namespaces.all.map { ($0.number, $0.name) })
@@ -49,14 +50,16 @@ final class ProblemWatch: GroupService {
                 guard let self else { return }
                 self.check = nil
                 guard node.phase == .running, case .success(let (overview, metrics)) = result else { return }
-                self.metrics = metrics
+                (self.metrics, self.failingCallbackCount) = (metrics, overview.failingCallbackCount)
                 self.log(overview, node)
             }
         }
     }
 
     private func log(_ overview: GetOverviewResponse, _ node: NodeContext) {
-        let keys = overview.problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.isOfActivities)") }
+        // Each failed attempt of a callback has a line of its own.
+        let problems = overview.problems.filter { $0.reason != .callbackFails }
+        let keys = problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.isOfActivities)") }
         // A problem may only have become smaller than the ones that are listed.
         if overview.omittedProblemCount == 0 {
             for key in logged.keys.ordered().filter({ !keys.contains($0) }).prefix(Self.lineCountMax) {
@@ -70,7 +73,7 @@ final class ProblemWatch: GroupService {
                     ])
             }
         }
-        let new = zip(keys, overview.problems).filter { logged[$0.0] == nil }
+        let new = zip(keys, problems).filter { logged[$0.0] == nil }
         for (key, problem) in new.prefix(Self.lineCountMax) where logged.count < 10 * WaitSurvey.problemCountMax {
             logged[key] = problem
             node.log(
@@ -88,5 +91,8 @@ final class ProblemWatch: GroupService {
 
     func collect(into exposition: inout Exposition) {
         (workflows.group.isLeader ? metrics : WaitMetrics()).collect(into: &exposition)
+        exposition.gauge(
+            "raftoral_failing_callbacks", "Callbacks to URLs that keep failing. Only the leader counts them.",
+            workflows.group.isLeader ? failingCallbackCount : 0)
     }
 }

@@ -128,8 +128,15 @@ struct EndpointCalls {
         switch spec.target?.variant {
         case .worker(let worker):
             return worker.namespace.isEmpty ? "the target has no namespace" : Validation.queue(worker.taskQueue)
-        case .external: return "the target of a Nexus endpoint must be a namespace and a task queue, not a URL"
-        case nil: return "the Nexus endpoint has no target: name a namespace and a task queue"
+        case .external(let external):
+            // Requests go to paths below it.
+            do throws(OutsideFailure) {
+                _ = try workflows.node.allowedURLs.permit(OutsideURL(external.url).appending([""]))
+            } catch {
+                return "the URL of the Nexus endpoint cannot be called: \(error)"
+            }
+            return nil
+        case nil: return "the Nexus endpoint has no target: name a namespace and a task queue, or a URL"
         }
     }
 }

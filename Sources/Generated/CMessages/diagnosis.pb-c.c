@@ -1093,7 +1093,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[19] =
 {
   {
     "health",
@@ -1311,9 +1311,22 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "failing_callback_count",
+    90,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, failing_callback_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
+  18,   /* field[18] = failing_callback_count */
   0,   /* field[0] = health */
   13,   /* field[13] = learns_about_workers */
   14,   /* field[14] = namespaces */
@@ -1332,11 +1345,12 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 70, 16 },
-  { 0, 18 }
+  { 90, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -1346,10 +1360,10 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  18,
+  19,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  2,  raftoral__get_overview_response__number_ranges,
+  3,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3343,7 +3357,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[15] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[16] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3359,16 +3373,18 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[15]
   { "WAIT_REASON_TIMER", "RAFTORAL__WAIT_REASON__WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_DELAYED_START", "RAFTORAL__WAIT_REASON__WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_SIGNAL", "RAFTORAL__WAIT_REASON__WAIT_REASON_SIGNAL", 13 },
+  { "WAIT_REASON_CALLBACK_FAILS", "RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_FAILS", 90 },
   { "WAIT_REASON_WORKFLOW_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED", 95 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{95, 14},{0, 15}
+{0, 0},{90, 14},{95, 15},{0, 16}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[15] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[16] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
   { "WAIT_REASON_BACKLOG", 4 },
+  { "WAIT_REASON_CALLBACK_FAILS", 14 },
   { "WAIT_REASON_CHILD", 10 },
   { "WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_LIMIT", 5 },
@@ -3378,7 +3394,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_SIGNAL", 13 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
-  { "WAIT_REASON_WORKFLOW_PAUSED", 14 },
+  { "WAIT_REASON_WORKFLOW_PAUSED", 15 },
   { "WAIT_REASON_WORKFLOW_TASK", 7 },
   { "WAIT_REASON_WORKFLOW_TASK_FAILS", 2 },
 };
@@ -3389,11 +3405,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  15,
+  16,
   raftoral__wait_reason__enum_values_by_number,
-  15,
+  16,
   raftoral__wait_reason__enum_values_by_name,
-  2,
+  3,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

@@ -7,6 +7,96 @@
 #endif
 
 #include "raftoral.pb-c.h"
+void   raftoral__run_nexus_task_request__init
+                     (Raftoral__RunNexusTaskRequest         *message)
+{
+  static const Raftoral__RunNexusTaskRequest init_value = RAFTORAL__RUN_NEXUS_TASK_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_nexus_task_request__get_packed_size
+                     (const Raftoral__RunNexusTaskRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_nexus_task_request__pack
+                     (const Raftoral__RunNexusTaskRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_nexus_task_request__pack_to_buffer
+                     (const Raftoral__RunNexusTaskRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunNexusTaskRequest *
+       raftoral__run_nexus_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunNexusTaskRequest *)
+     protobuf_c_message_unpack (&raftoral__run_nexus_task_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_nexus_task_request__free_unpacked
+                     (Raftoral__RunNexusTaskRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_nexus_task_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__run_nexus_task_response__init
+                     (Raftoral__RunNexusTaskResponse         *message)
+{
+  static const Raftoral__RunNexusTaskResponse init_value = RAFTORAL__RUN_NEXUS_TASK_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_nexus_task_response__get_packed_size
+                     (const Raftoral__RunNexusTaskResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_nexus_task_response__pack
+                     (const Raftoral__RunNexusTaskResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_nexus_task_response__pack_to_buffer
+                     (const Raftoral__RunNexusTaskResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunNexusTaskResponse *
+       raftoral__run_nexus_task_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunNexusTaskResponse *)
+     protobuf_c_message_unpack (&raftoral__run_nexus_task_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_nexus_task_response__free_unpacked
+                     (Raftoral__RunNexusTaskResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_nexus_task_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message)
 {
@@ -4036,6 +4126,121 @@ void   raftoral__end_backup_response__free_unpacked
   assert(message->base.descriptor == &raftoral__end_backup_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+static const ProtobufCFieldDescriptor raftoral__run_nexus_task_request__field_descriptors[4] =
+{
+  {
+    "target_namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskRequest, target_namespace),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskRequest, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskRequest, request),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timeout_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskRequest, timeout_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_nexus_task_request__field_indices_by_name[] = {
+  2,   /* field[2] = request */
+  0,   /* field[0] = target_namespace */
+  1,   /* field[1] = task_queue */
+  3,   /* field[3] = timeout_milliseconds */
+};
+static const ProtobufCIntRange raftoral__run_nexus_task_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunNexusTaskRequest",
+  "RunNexusTaskRequest",
+  "Raftoral__RunNexusTaskRequest",
+  "raftoral",
+  sizeof(Raftoral__RunNexusTaskRequest),
+  4,
+  raftoral__run_nexus_task_request__field_descriptors,
+  raftoral__run_nexus_task_request__field_indices_by_name,
+  1,  raftoral__run_nexus_task_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_nexus_task_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_nexus_task_response__field_descriptors[1] =
+{
+  {
+    "outcome",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunNexusTaskResponse, outcome),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_nexus_task_response__field_indices_by_name[] = {
+  0,   /* field[0] = outcome */
+};
+static const ProtobufCIntRange raftoral__run_nexus_task_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunNexusTaskResponse",
+  "RunNexusTaskResponse",
+  "Raftoral__RunNexusTaskResponse",
+  "raftoral",
+  sizeof(Raftoral__RunNexusTaskResponse),
+  1,
+  raftoral__run_nexus_task_response__field_descriptors,
+  raftoral__run_nexus_task_response__field_indices_by_name,
+  1,  raftoral__run_nexus_task_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_nexus_task_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[4] =
 {
   {
@@ -11042,7 +11247,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[7] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[8] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -11051,6 +11256,7 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "Handshake", &raftoral__handshake_request__descriptor, &raftoral__handshake_response__descriptor },
   { "ReportInstances", &raftoral__instance_report__descriptor, &raftoral__message_response__descriptor },
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
+  { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
   1,        /* Discover */
@@ -11058,6 +11264,7 @@ const unsigned raftoral__raft_service__method_indices_by_name[] = {
   4,        /* Handshake */
   3,        /* ReadImage */
   5,        /* ReportInstances */
+  7,        /* RunNexusTask */
   0,        /* SendMessage */
   2         /* StreamMessages */
 };
@@ -11068,7 +11275,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  7,
+  8,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -11127,6 +11334,14 @@ void raftoral__raft_service__forward(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
+                                            const Raftoral__RunNexusTaskRequest *input,
+                                            Raftoral__RunNexusTaskResponse_Closure closure,
+                                            void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

@@ -643,7 +643,7 @@ const ProtobufCMessageDescriptor raftoral__engine__delete_endpoint__descriptor =
   (ProtobufCMessageInit) raftoral__engine__delete_endpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__end_nexus_attempt__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__end_nexus_attempt__field_descriptors[6] =
 {
   {
     "run",
@@ -705,18 +705,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__end_nexus_attempt__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "callback_number",
+    90,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndNexusAttempt, callback_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__end_nexus_attempt__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
+  5,   /* field[5] = callback_number */
   3,   /* field[3] = is_cancellation */
   4,   /* field[4] = outcome */
   0,   /* field[0] = run */
   1,   /* field[1] = scheduled_event_id */
 };
-static const ProtobufCIntRange raftoral__engine__end_nexus_attempt__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__end_nexus_attempt__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 90, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__end_nexus_attempt__descriptor =
 {
@@ -726,10 +740,10 @@ const ProtobufCMessageDescriptor raftoral__engine__end_nexus_attempt__descriptor
   "Raftoral__Engine__EndNexusAttempt",
   "raftoral.engine",
   sizeof(Raftoral__Engine__EndNexusAttempt),
-  5,
+  6,
   raftoral__engine__end_nexus_attempt__field_descriptors,
   raftoral__engine__end_nexus_attempt__field_indices_by_name,
-  1,  raftoral__engine__end_nexus_attempt__number_ranges,
+  2,  raftoral__engine__end_nexus_attempt__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__end_nexus_attempt__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -34,6 +34,8 @@ package enum AllMessages {
         GetNodeReportRequest.self,
         GetNodeReportResponse.self,
         PeerMessage.self,
+        RunNexusTaskRequest.self,
+        RunNexusTaskResponse.self,
         ForwardedCall.self,
         ForwardedAnswer.self,
         NodeInstance.self,

@@ -12,6 +12,7 @@ extension Method {
         Method("/raftoral.RaftService/Handshake", role: .peer),
         Method("/raftoral.RaftService/ReportInstances", role: .peer),
         Method("/raftoral.RaftService/Forward", role: .peer, size: .peer),
+        Method("/raftoral.RaftService/RunNexusTask", role: .peer, level: 7, node: .leader, size: .peer),
         Method("/raftoral.WorkflowService/StartWorkflow", role: .operator_, namespace: .existing, needsRuns: true, whenUnready: .leaves),
         Method("/raftoral.WorkflowService/GetWorkflowResult", role: .reader, namespace: .existing, needsRuns: true, whenUnready: .fails),
         Method("/raftoral.WorkflowService/DescribeWorkflow", role: .reader, namespace: .existing, needsRuns: true, whenUnready: .leaves),

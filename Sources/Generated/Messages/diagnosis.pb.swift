@@ -17,6 +17,8 @@ public enum WaitReason: ProtobufEnum {
     case activityFails
     case backlog
     case limit
+    /// Only of problems, whose count is then one of callbacks.
+    case callbackFails
     /// Waiting normally.
     /// for a worker or a limit, and not for long.
     case queued
@@ -50,6 +52,7 @@ public enum WaitReason: ProtobufEnum {
         case 11: self = .timer
         case 12: self = .delayedStart
         case 13: self = .signal
+        case 90: self = .callbackFails
         case 95: self = .workflowPaused
         default: self = .unrecognized(rawValue)
         }
@@ -71,6 +74,7 @@ public enum WaitReason: ProtobufEnum {
         case .timer: 11
         case .delayedStart: 12
         case .signal: 13
+        case .callbackFails: 90
         case .workflowPaused: 95
         case .unrecognized(let number): number
         }
@@ -174,10 +178,12 @@ public struct GetOverviewResponse: WireMessage {
     /// Of activities without a workflow, which the other counts leave out.
     public var runningActivityCount: UInt64
     public var stuckActivityCount: UInt64
+    /// To URLs, that have failed twice and are tried again.
+    public var failingCallbackCount: UInt64
     /// Of the caller in the namespace: reader, operator or admin.
     public var role: String
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, role: String = "") {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, role: String = "") {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -195,6 +201,7 @@ public struct GetOverviewResponse: WireMessage {
         self.namespaces = namespaces
         self.runningActivityCount = runningActivityCount
         self.stuckActivityCount = stuckActivityCount
+        self.failingCallbackCount = failingCallbackCount
         self.role = role
     }
 }
@@ -231,6 +238,7 @@ extension GetOverviewResponse: ProtobufMessage {
             namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetOverviewResponse.namespaces") },
             runningActivityCount: raw.pointee.running_activity_count,
             stuckActivityCount: raw.pointee.stuck_activity_count,
+            failingCallbackCount: raw.pointee.failing_callback_count,
             role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"))
     }
 
@@ -256,6 +264,7 @@ extension GetOverviewResponse: ProtobufMessage {
         raw.pointee.namespaces = writer.list(self.namespaces) { element in writer.textEvenIfEmpty(element) }
         raw.pointee.running_activity_count = self.runningActivityCount
         raw.pointee.stuck_activity_count = self.stuckActivityCount
+        raw.pointee.failing_callback_count = self.failingCallbackCount
         raw.pointee.role = writer.text(self.role)
     }
 }

@@ -91,6 +91,82 @@ public enum IdConflict: ProtobufEnum {
     }
 }
 
+public struct RunNexusTaskRequest: WireMessage {
+    public var targetNamespace: String
+    public var taskQueue: String
+    /// Temporal.api.nexus.v1.Request.
+    public var request: [UInt8]
+    public var timeoutMilliseconds: Int64
+
+    public init(targetNamespace: String = "", taskQueue: String = "", request: [UInt8] = [], timeoutMilliseconds: Int64 = 0) {
+        self.targetNamespace = targetNamespace
+        self.taskQueue = taskQueue
+        self.request = request
+        self.timeoutMilliseconds = timeoutMilliseconds
+    }
+}
+
+extension RunNexusTaskRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__RunNexusTaskRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_nexus_task_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunNexusTaskRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_nexus_task_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            targetNamespace: try FieldReader.text(raw.pointee.target_namespace, "raftoral.RunNexusTaskRequest.target_namespace"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.RunNexusTaskRequest.task_queue"),
+            request: FieldReader.bytes(raw.pointee.request),
+            timeoutMilliseconds: raw.pointee.timeout_milliseconds)
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.target_namespace = writer.text(self.targetNamespace)
+        raw.pointee.task_queue = writer.text(self.taskQueue)
+        raw.pointee.request = writer.bytes(self.request)
+        raw.pointee.timeout_milliseconds = self.timeoutMilliseconds
+    }
+}
+
+public struct RunNexusTaskResponse: WireMessage {
+    /// Raftoral.engine.NexusOutcome.
+    public var outcome: [UInt8]
+
+    public init(outcome: [UInt8] = []) {
+        self.outcome = outcome
+    }
+}
+
+extension RunNexusTaskResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__RunNexusTaskResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_nexus_task_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunNexusTaskResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_nexus_task_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            outcome: FieldReader.bytes(raw.pointee.outcome))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.outcome = writer.bytes(self.outcome)
+    }
+}
+
 public struct ForwardedCall: WireMessage {
     /// The path of the call.
     public var method: String
@@ -3952,6 +4028,7 @@ public enum RaftServicePath {
     public static let handshake = "/raftoral.RaftService/Handshake"
     public static let reportInstances = "/raftoral.RaftService/ReportInstances"
     public static let forward = "/raftoral.RaftService/Forward"
+    public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
 }
 
 extension RaftEnvelope: MethodRequest {
@@ -3982,6 +4059,11 @@ extension InstanceReport: MethodRequest {
 extension ForwardedCall: MethodRequest {
     package typealias Answer = ForwardedAnswer
     package static var methodPath: String { RaftServicePath.forward }
+}
+
+extension RunNexusTaskRequest: MethodRequest {
+    package typealias Answer = RunNexusTaskResponse
+    package static var methodPath: String { RaftServicePath.runNexusTask }
 }
 
 /// The paths of `raftoral.WorkflowService`.

@@ -124,13 +124,16 @@ extension ExecutionCommand {
         public var attempt: Int32
         public var isCancellation: Bool
         public var outcome: NexusOutcome
+        /// Not 0: the attempt was of this callback of the run, from 1, and of no operation.
+        public var callbackNumber: Int32
 
-        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, isCancellation: Bool = false, outcome: NexusOutcome) {
+        public init(run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, isCancellation: Bool = false, outcome: NexusOutcome, callbackNumber: Int32 = 0) {
             self.run = run
             self.scheduledEventID = scheduledEventID
             self.attempt = attempt
             self.isCancellation = isCancellation
             self.outcome = outcome
+            self.callbackNumber = callbackNumber
         }
     }
 }
@@ -145,7 +148,8 @@ extension ExecutionCommand.EndNexusAttempt: ProtobufMapped {
             scheduledEventID: raw.pointee.scheduled_event_id,
             attempt: raw.pointee.attempt,
             isCancellation: raw.pointee.is_cancellation != 0,
-            outcome: try FieldReader.messageOrBlank(raw.pointee.outcome))
+            outcome: try FieldReader.messageOrBlank(raw.pointee.outcome),
+            callbackNumber: raw.pointee.callback_number)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -154,6 +158,7 @@ extension ExecutionCommand.EndNexusAttempt: ProtobufMapped {
         raw.pointee.attempt = self.attempt
         raw.pointee.is_cancellation = self.isCancellation ? 1 : 0
         raw.pointee.outcome = writer.present(self.outcome)
+        raw.pointee.callback_number = self.callbackNumber
     }
 }
 

@@ -56,7 +56,7 @@ final class CurlCall {
 
     func transferDidEnd() {
         guard let transfer else { return }
-        if let reason = refusal ?? raftoral_curl_failure(transfer).map({ String(cString: $0) }) {
+        if !response.isCut, let reason = refusal ?? raftoral_curl_failure(transfer).map({ String(cString: $0) }) {
             return end(.failure(OutsideFailure(reason)))
         }
         response.status = raftoral_curl_status(transfer)
@@ -115,7 +115,7 @@ final class CurlCall {
 
     private func take(body: UnsafeRawBufferPointer) -> Bool {
         guard response.body.count + body.count <= request.responseByteCountMax else {
-            refusal = "the response has more than \(request.responseByteCountMax) bytes"
+            (response.body, response.isCut) = ([], true)
             return false
         }
         response.body.append(contentsOf: body)

@@ -21,7 +21,7 @@ package struct HTTPRequestHead {
 
 package struct HTTPResponse {
     package var status: Int
-    /// Names are lower-case. No value comes from a caller.
+    /// Names are lower-case. No value has a control character.
     package var fields: [(name: String, value: String)]
     package var body: [UInt8]
 
@@ -40,15 +40,18 @@ package struct HTTPResponse {
 
     /// Adds the date and the length, and drops the body that a HEAD does not get (RFC 9110 §6.6.1, §8.6, §9.3.2).
     mutating func complete(for method: String, wallMilliseconds: Int64) {
-        var (seconds, parts) = (time_t(wallMilliseconds / 1000), tm())
-        if gmtime_r(&seconds, &parts) != nil {
-            let two = { (number: Int32) in number < 10 ? "0\(number)" : "\(number)" }
-            let day = "\(Self.days[Int(parts.tm_wday)]), \(two(parts.tm_mday)) \(Self.months[Int(parts.tm_mon)])"
-            let time = "\(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec))"
-            fields.append(("date", "\(day) \(parts.tm_year + 1900) \(time) GMT"))
-        }
+        if let date = Self.date(milliseconds: wallMilliseconds) { fields.append(("date", date)) }
         if status != 304 { fields.append(("content-length", "\(body.count)")) }
         if method == "HEAD" { body = [] }
+    }
+
+    /// RFC 9110 §5.6.7.
+    package static func date(milliseconds: Int64) -> String? {
+        var (seconds, parts) = (time_t(milliseconds / 1000), tm())
+        guard gmtime_r(&seconds, &parts) != nil else { return nil }
+        let two = { (number: Int32) in number < 10 ? "0\(number)" : "\(number)" }
+        let day = "\(days[Int(parts.tm_wday)]), \(two(parts.tm_mday)) \(months[Int(parts.tm_mon)])"
+        return "\(day) \(parts.tm_year + 1900) \(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec)) GMT"
     }
 
     private static let days = "Sun Mon Tue Wed Thu Fri Sat".split(separator: " ")

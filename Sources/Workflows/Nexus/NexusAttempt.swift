@@ -13,6 +13,8 @@ package struct NexusTask {
 
     package var request: Temporal.NexusRequest
     package var timeoutMilliseconds: Int64
+    /// Not nil: the task is to send this, and has no request.
+    package var callback: CallbackTask?
 
     package init(request: Temporal.NexusRequest, timeoutMilliseconds: Int64) {
         (self.request, self.timeoutMilliseconds) = (request, timeoutMilliseconds)

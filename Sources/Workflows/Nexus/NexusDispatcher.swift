@@ -32,7 +32,7 @@ package final class NexusDispatcher: GroupService {
         init(_ position: TaskPosition, _ lane: Lane) { (self.position, self.lane) = (position, lane) }
     }
 
-    /// For endpoints with a URL.
+    /// For endpoints and callbacks with a URL.
     package var externalCarrier: (any NexusCarrier)?
     let queues: NexusQueues
     private let group: any Group
@@ -61,7 +61,10 @@ package final class NexusDispatcher: GroupService {
     // MARK: - Following the group
 
     func handle(_ effects: [ExecutionEffect]) {
-        guard engine.endpoints.key != nil else { return }
+        guard
+            effects.contains(where: { if case .nexusChanged = $0 { true } else { false } })
+                || engine.endpoints.key != nil
+        else { return }
         follow()
         guard term > 0 else { return }
         for case .routingChanged(let namespace, let names) in effects { queues.followRouting(of: names, in: namespace) }
@@ -91,7 +94,7 @@ package final class NexusDispatcher: GroupService {
         guard !isSameTerm else { return }
         lanes = [:]
         if wasLeading { queues.stepDown() }
-        mustSearch = term > 0 && engine.endpoints.key != nil
+        mustSearch = term > 0 && engine.rules.hasNexus
         if mustSearch { search() }
     }
 
@@ -171,7 +174,8 @@ package final class NexusDispatcher: GroupService {
     private func isCurrent(_ open: Open) -> Bool { open.attempt != nil }
 
     private func target(of lane: Lane) -> Temporal.EndpointTarget.Variant? {
-        engine.endpoints[key: lane.key.endpoint.text]?.spec?.target?.variant
+        if lane.key.isOfCallbacks { return .external(.init(url: lane.key.endpoint.text)) }
+        return engine.endpoints[key: lane.key.endpoint.text]?.spec?.target?.variant
     }
 
     private func open(_ row: NexusRow, in lane: Lane) {
@@ -222,6 +226,10 @@ package final class NexusDispatcher: GroupService {
             }
         }
         let run = engine.run(index)
+        if let (due, task) = run?.task(ofCallback: open.position.callbackNumber) {
+            open.due = due
+            return body(task)
+        }
         let operation = run?.state.operations.first { $0.scheduledEventID == open.position.scheduledEventID }
         guard let run, let operation, let due = operation.dueAttempt else {
             close(open)
@@ -236,8 +244,8 @@ package final class NexusDispatcher: GroupService {
             return completion(.notConfirmed("another node leads, and repeats the task"))
         }
         let end = ExecutionCommand.EndNexusAttempt(
-            run: open.position.run, scheduledEventID: open.position.scheduledEventID, attempt: due.number,
-            isCancellation: due.isCancellation, outcome: outcome)
+            run: open.position.run, scheduledEventID: max(0, open.position.scheduledEventID), attempt: due.number,
+            isCancellation: due.isCancellation, outcome: outcome, callbackNumber: open.position.callbackNumber)
         tasks.propose(.endNexusAttempt(end)) { [self] result in
             guard case .success = result else {
                 // The handler is not asked again as long as this node can log its answer.

@@ -63,7 +63,9 @@ struct NexusRow: Sendable {
 }
 
 extension Execution {
-    var nexusRows: [NexusRow] {
+    var nexusRows: [NexusRow] { operationRows + callbackRows }
+
+    private var operationRows: [NexusRow] {
         state.operations.compactMap { operation in
             operation.dueAttempt.map {
                 NexusRow(

@@ -38,10 +38,11 @@ package struct RunWriter {
             else { return }
             old = (try? ExecutionState(stored: bytes)) ?? state
         }
-        let isActive = state.status == .running || !state.outbox.isEmpty
+        let isActive = state.status == .running || !state.outbox.isEmpty || !state.openCallbacks.isEmpty
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
-        try replace(former?.taskRows ?? [], by: run?.taskRows ?? [])
+        let calling = former ?? old.flatMap { $0.openCallbacks.isEmpty ? nil : view(of: $0, stored) }
+        try replace(calling?.taskRows ?? [], by: run?.taskRows ?? [])
         slots.add(-1, forSlotsOf: former)
         slots.add(1, forSlotsOf: run)
         if old?.status != state.status {

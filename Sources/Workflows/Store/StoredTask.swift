@@ -236,9 +236,8 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
-        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit || !state.operations.isEmpty else {
-            return []
-        }
+        let hasNexus = !state.operations.isEmpty || !state.callbacks.isEmpty
+        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit || hasNexus else { return [] }
         var rows = ([waitingWorkflowTask, waitingAdmission] + activities.map(waitingTask)).compactMap {
             $0.map(TaskRow.init)
         }
@@ -257,7 +256,7 @@ extension Execution {
         }
         if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }
         for activity in activities { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }
-        if !state.operations.isEmpty { rows += nexusRows.map(\.taskRow) }
+        if hasNexus { rows += nexusRows.map(\.taskRow) + failingCallbackRows }
         return rows
     }
 }

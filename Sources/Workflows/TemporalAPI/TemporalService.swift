@@ -76,6 +76,7 @@ struct TemporalService {
             return call.fail(
                 .unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
         }
+        guard call.accept(unless: workflows.problem(in: start.request.completionCallbacks)) else { return }
         if let zone = CronSchedule.zoneName(in: start.request.cronSchedule), engine.zones[zone] == nil {
             return workflows.zones.load(zone, for: call) { problem in
                 guard call.accept(unless: problem.map { "Invalid CronSchedule: \($0)" }) else { return }

@@ -59,6 +59,10 @@ typedef enum _Raftoral__WaitReason {
   RAFTORAL__WAIT_REASON__WAIT_REASON_BACKLOG = 4,
   RAFTORAL__WAIT_REASON__WAIT_REASON_LIMIT = 5,
   /*
+   * only of problems, whose count is then one of callbacks
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_FAILS = 90,
+  /*
    * Waiting normally.
    */
   /*
@@ -175,13 +179,17 @@ struct  Raftoral__GetOverviewResponse
   uint64_t running_activity_count;
   uint64_t stuck_activity_count;
   /*
+   * to URLs, that have failed twice and are tried again
+   */
+  uint64_t failing_callback_count;
+  /*
    * of the caller in the namespace: reader, operator or admin
    */
   char *role;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, (char *)protobuf_c_empty_string }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*

@@ -15,6 +15,8 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 
+typedef struct Raftoral__RunNexusTaskRequest Raftoral__RunNexusTaskRequest;
+typedef struct Raftoral__RunNexusTaskResponse Raftoral__RunNexusTaskResponse;
 typedef struct Raftoral__ForwardedCall Raftoral__ForwardedCall;
 typedef struct Raftoral__ForwardedAnswer Raftoral__ForwardedAnswer;
 typedef struct Raftoral__NodeInstance Raftoral__NodeInstance;
@@ -195,6 +197,35 @@ typedef enum _Raftoral__IdConflict {
 } Raftoral__IdConflict;
 
 /* --- messages --- */
+
+struct  Raftoral__RunNexusTaskRequest
+{
+  ProtobufCMessage base;
+  char *target_namespace;
+  char *task_queue;
+  /*
+   * temporal.api.nexus.v1.Request
+   */
+  ProtobufCBinaryData request;
+  int64_t timeout_milliseconds;
+};
+#define RAFTORAL__RUN_NEXUS_TASK_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_nexus_task_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+
+
+struct  Raftoral__RunNexusTaskResponse
+{
+  ProtobufCMessage base;
+  /*
+   * raftoral.engine.NexusOutcome
+   */
+  ProtobufCBinaryData outcome;
+};
+#define RAFTORAL__RUN_NEXUS_TASK_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_nexus_task_response__descriptor) \
+    , {0,NULL} }
+
 
 struct  Raftoral__ForwardedCall
 {
@@ -2070,6 +2101,44 @@ struct  Raftoral__EndBackupResponse
      }
 
 
+/* Raftoral__RunNexusTaskRequest methods */
+void   raftoral__run_nexus_task_request__init
+                     (Raftoral__RunNexusTaskRequest         *message);
+size_t raftoral__run_nexus_task_request__get_packed_size
+                     (const Raftoral__RunNexusTaskRequest   *message);
+size_t raftoral__run_nexus_task_request__pack
+                     (const Raftoral__RunNexusTaskRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__run_nexus_task_request__pack_to_buffer
+                     (const Raftoral__RunNexusTaskRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunNexusTaskRequest *
+       raftoral__run_nexus_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_nexus_task_request__free_unpacked
+                     (Raftoral__RunNexusTaskRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RunNexusTaskResponse methods */
+void   raftoral__run_nexus_task_response__init
+                     (Raftoral__RunNexusTaskResponse         *message);
+size_t raftoral__run_nexus_task_response__get_packed_size
+                     (const Raftoral__RunNexusTaskResponse   *message);
+size_t raftoral__run_nexus_task_response__pack
+                     (const Raftoral__RunNexusTaskResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__run_nexus_task_response__pack_to_buffer
+                     (const Raftoral__RunNexusTaskResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunNexusTaskResponse *
+       raftoral__run_nexus_task_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_nexus_task_response__free_unpacked
+                     (Raftoral__RunNexusTaskResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ForwardedCall methods */
 void   raftoral__forwarded_call__init
                      (Raftoral__ForwardedCall         *message);
@@ -3775,6 +3844,12 @@ void   raftoral__end_backup_response__free_unpacked
                       ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
+typedef void (*Raftoral__RunNexusTaskRequest_Closure)
+                 (const Raftoral__RunNexusTaskRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__RunNexusTaskResponse_Closure)
+                 (const Raftoral__RunNexusTaskResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ForwardedCall_Closure)
                  (const Raftoral__ForwardedCall *message,
                   void *closure_data);
@@ -4089,6 +4164,10 @@ struct Raftoral__RaftService_Service
                   const Raftoral__ForwardedCall *input,
                   Raftoral__ForwardedAnswer_Closure closure,
                   void *closure_data);
+  void (*run_nexus_task)(Raftoral__RaftService_Service *service,
+                         const Raftoral__RunNexusTaskRequest *input,
+                         Raftoral__RunNexusTaskResponse_Closure closure,
+                         void *closure_data);
 };
 typedef void (*Raftoral__RaftService_ServiceDestroy)(Raftoral__RaftService_Service *);
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
@@ -4103,7 +4182,8 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## read_image,\
       function_prefix__ ## handshake,\
       function_prefix__ ## report_instances,\
-      function_prefix__ ## forward  }
+      function_prefix__ ## forward,\
+      function_prefix__ ## run_nexus_task  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
                                           Raftoral__MessageResponse_Closure closure,
@@ -4132,6 +4212,10 @@ void raftoral__raft_service__forward(ProtobufCService *service,
                                      const Raftoral__ForwardedCall *input,
                                      Raftoral__ForwardedAnswer_Closure closure,
                                      void *closure_data);
+void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
+                                            const Raftoral__RunNexusTaskRequest *input,
+                                            Raftoral__RunNexusTaskResponse_Closure closure,
+                                            void *closure_data);
 typedef struct Raftoral__WorkflowService_Service Raftoral__WorkflowService_Service;
 struct Raftoral__WorkflowService_Service
 {
@@ -4413,6 +4497,8 @@ extern const ProtobufCEnumDescriptor    raftoral__parent_end__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__workflow_status__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__id_reuse__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__id_conflict__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__node_instance__descriptor;

@@ -103,10 +103,14 @@ struct  Raftoral__Engine__EndNexusAttempt
   int32_t attempt;
   protobuf_c_boolean is_cancellation;
   Raftoral__Engine__NexusOutcome *outcome;
+  /*
+   * not 0: the attempt was of this callback of the run, from 1, and of no operation
+   */
+  int32_t callback_number;
 };
 #define RAFTORAL__ENGINE__END_NEXUS_ATTEMPT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_nexus_attempt__descriptor) \
-    , 0, 0, 0, 0, NULL }
+    , 0, 0, 0, 0, NULL, 0 }
 
 
 /*

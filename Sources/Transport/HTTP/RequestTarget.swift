@@ -1,12 +1,10 @@
-import RaftoralTransport
-
 /// The path and the query of a request, without their escapes.
-struct RequestTarget {
+package struct RequestTarget {
     /// An escaped slash is part of its segment, so ids may have slashes.
-    let segments: [[UInt8]]
-    let parameters: [(name: String, value: [UInt8])]
+    package let segments: [[UInt8]]
+    package let parameters: [(name: String, value: [UInt8])]
 
-    init(_ target: [UInt8]) {
+    package init(_ target: [UInt8]) {
         let path = target.prefix { $0 != UInt8(ascii: "?") }
         segments = path.dropFirst().split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
             .map { $0.withUnsafeBytes(PercentEncoding.unescape) }
@@ -20,7 +18,7 @@ struct RequestTarget {
         }
     }
 
-    var names: [String] { segments.map { String(decoding: $0, as: UTF8.self) } }
+    package var names: [String] { segments.map { String(decoding: $0, as: UTF8.self) } }
 
-    func has(_ parameter: String) -> Bool { parameters.contains { $0.name == parameter } }
+    package func has(_ parameter: String) -> Bool { parameters.contains { $0.name == parameter } }
 }

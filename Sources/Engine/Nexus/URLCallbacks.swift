@@ -1,0 +1,94 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// Completion callbacks to URLs. The leader sends one that is due, and logs how the attempt has ended. A new leader repeats an
+// attempt whose end is not in the log, so a URL gets each callback at least once. The run stays while one is open.
+extension Execution {
+    /// Attempts of a callback to a URL. They take about a week.
+    static let callbackAttemptCountMax: Int32 = 180
+    /// A callback that is due and has not been sent for this long takes a new place in the line.
+    private static let callbackWaitMillisecondsMax: Int64 = 3_600_000
+
+    /// The places of the callbacks to URLs that have an attempt to come. Deleting a run ends those that have had one.
+    package var openCallbacks: [Int] { state.callbacks.isEmpty ? [] : state.openCallbacks }
+
+    /// Each open callback has one, which keeps the state store from deleting the run.
+    var callbackDeadlineMilliseconds: Int64? { openCallbacks.map(deadline(ofCallbackAt:)).min() }
+
+    private func deadline(ofCallbackAt place: Int) -> Int64 {
+        let attempts = state.callbacks[place].attempts
+        return attempts.dueMilliseconds + (attempts.isBackingOff ? 0 : Self.callbackWaitMillisecondsMax)
+    }
+
+    func advanceCallbacks(to now: Int64) {
+        for place in openCallbacks where deadline(ofCallbackAt: place) <= now {
+            state.callbacks[place].state = .scheduled
+            state.callbacks[place].attempts.isBackingOff = false
+            state.callbacks[place].attempts.dueMilliseconds = now
+        }
+    }
+
+    fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt place: Int, at now: Int64) {
+        var attempts = state.callbacks[place].attempts
+        attempts.backOff(after: outcome.content, at: now)
+        let isKept = isRunning || state.closedMilliseconds >= space?.expiry(at: attempts.dueMilliseconds) ?? .max
+        if outcome.kind == .retry, isKept, attempts.endedCount < Self.callbackAttemptCountMax {
+            (state.callbacks[place].state, state.callbacks[place].attempts) = (.backingOff, attempts)
+        } else {
+            state.callbacks[place].state = outcome.kind == .completed ? .succeeded : .failed
+            state.callbacks[place].attempts.end(failure: outcome.kind == .completed ? nil : outcome.content, at: now)
+        }
+    }
+}
+
+extension ExecutionState {
+    package var openCallbacks: [Int] {
+        callbacks.indices.filter { place in
+            let attempts = callbacks[place].attempts
+            return attempts.dueMilliseconds > 0 && !callbacks[place].callback.isOfCluster
+                && !(isDeleted && attempts.endedCount > 0)
+        }
+    }
+}
+
+extension ExecutionMachine {
+    /// A success counts whichever attempt it was. A failure counts only for the attempt that is due.
+    func endCallbackAttempt(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) {
+        let place = Int(end.callbackNumber) - 1
+        guard let run = lookUp(.index(end.run)), run.openCallbacks.contains(place),
+            end.outcome.kind == .completed || run.state.callbacks[place].dueAttempt?.number == end.attempt
+        else { return }
+        update(run, &change) { run, change in
+            run.take(end.outcome.bounded, ofCallbackAt: place, at: change.now)
+            return .done
+        }
+    }
+}
+
+extension PendingCallback {
+    package var dueAttempt: DueAttempt? {
+        guard attempts.dueMilliseconds > 0, !attempts.isBackingOff else { return nil }
+        return DueAttempt(
+            number: attempts.endedCount + 1, isCancellation: false, milliseconds: attempts.dueMilliseconds)
+    }
+
+    /// The URL up to its path. Rows of the state store have it, so it must not depend on how a release parses URLs.
+    package var origin: String {
+        let url = (callback.nexus?.url ?? "").prefix { $0 != "?" }
+        return url.split(separator: "/", omittingEmptySubsequences: false).prefix(3).joined(separator: "/").lowercased()
+    }
+}
+
+extension Temporal.Callback {
+    /// Why a node with these patterns would not send it; nil if it would.
+    package func problem(under allowed: AllowedURLs) -> String? {
+        guard !isOfCluster, let nexus else { return nil }
+        do throws(OutsideFailure) {
+            _ = try allowed.permit(OutsideURL(nexus.url))
+            try OutsideRequest.check(nexus.header.ordered { $0.key < $1.key }.map { ($0.key, $0.value) })
+            return nil
+        } catch {
+            return "the URL of a completion callback cannot be called: \(error)"
+        }
+    }
+}

@@ -1,0 +1,58 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+// Callbacks that keep failing. Their runs have mostly ended, so they have no wait, and a filter finds them only by their ids.
+extension WaitSurvey {
+    /// Origins of failing callbacks that the overview explains for each namespace.
+    private static let callbackOriginCountMax = 10
+    /// Runs that the filter for failing callbacks names: the oldest ones.
+    private static let callbackRunCountMax = 20
+
+    func addCallbackProblems(to overview: inout GetOverviewResponse, _ names: [Namespace.Number: String])
+        throws(StorageError)
+    {
+        var failing: [FailingCallbacks] = []
+        for namespace in names.keys.ordered() {
+            failing += try FailingCallbacks.read(of: namespace, count: Self.callbackOriginCountMax, in: database)
+        }
+        guard !failing.isEmpty else { return }
+        let count = failing.reduce(0) { $0 + $1.count }
+        overview.failingCallbackCount = UInt64(clamping: count)
+        overview.health = .warning
+        overview.verdict += count == 1 ? " 1 callback keeps failing." : " \(count) callbacks keep failing."
+        for callbacks in failing {
+            if overview.problems.count >= Self.problemCountMax {
+                overview.omittedProblemCount += 1
+            } else if let problem = try problem(of: callbacks, in: names[callbacks.namespace] ?? "") {
+                overview.problems.append(problem)
+            }
+        }
+    }
+
+    private func problem(of callbacks: FailingCallbacks, in namespace: String) throws(StorageError) -> WorkflowProblem?
+    {
+        let rows = try callbacks.oldest(Self.callbackRunCountMax, in: database)
+        guard let first = rows.first, let run = try run(first.run), run.state.callbacks.indices.contains(first.place)
+        else { return nil }
+        var ids: [String] = []
+        for index in Set(rows.map(\.run)).ordered() {
+            let sql = "SELECT run_id FROM run_states WHERE run = ?"
+            if let id = try database.first(sql, [.number(index.rawValue)], { $0.text(0) }) { ids.append("'\(id)'") }
+        }
+        let attempts = run.state.callbacks[first.place].attempts
+        let message = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(to: 200)
+        var problem = WorkflowProblem(
+            reason: .callbackFails, namespace: namespace, count: UInt64(clamping: callbacks.count),
+            summary: "Callbacks to \(callbacks.origin) keep failing: \"\(message.prefix { !$0.isNewline })\"",
+            remedy: "Mend the receiver; they are sent again by themselves. Deleting a workflow ends its callbacks.",
+            sinceMilliseconds: first.sinceMilliseconds, query: "RunId IN (\(ids.joined(separator: ", ")))",
+            workflowTypes: [run.request.workflowType?.name ?? ""], cause: callbacks.origin, failureMessage: message,
+            attempt: attempts.endedCount + 1, workflowID: run.request.workflowID, runID: run.state.runID)
+        problem.isOfActivities = run.state.kind == .activity
+        return problem
+    }
+}

@@ -1,0 +1,65 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// On the leader: gives the request of a caller over HTTP to a worker, and its answer back. Nothing is logged; the caller retries.
+final class IncomingTasks {
+    /// Nexus requests over HTTP that wait for workers.
+    static let incomingTaskCountMax = 1_000
+    /// The memory of these requests.
+    static let incomingTaskByteCountMax = 64 << 20
+    /// The time that a worker has for a Nexus request over HTTP, unless `Request-Timeout` asks for less.
+    static let incomingTaskMillisecondsMax: Int64 = 60_000
+
+    private let workflows: Workflows
+    private var count = 0
+    private var byteCount = 0
+
+    init(_ workflows: Workflows) { self.workflows = workflows }
+
+    func run(_ call: any ServiceCall, _ asked: RunNexusTaskRequest) {
+        guard let request = try? Temporal.NexusRequest(decoding: asked.request), request.variant != nil else {
+            return call.fail(.invalidArgument, "the request is no Nexus task")
+        }
+        guard workflows.engine.namespaces[asked.targetNamespace] != nil else {
+            return call.failForUnknownNamespace(asked.targetNamespace)
+        }
+        let size = asked.request.count
+        guard count < Self.incomingTaskCountMax, byteCount + size <= Self.incomingTaskByteCountMax else {
+            return call.fail(.resourceExhausted, "\(count) Nexus requests wait for workers: try again later")
+        }
+        (count, byteCount) = (count + 1, byteCount + size)
+        let (clock, now) = (workflows.node.clock, workflows.group.milliseconds)
+        let timeout = Nanoseconds.milliseconds(
+            UInt64(clamping: min(asked.timeoutMilliseconds, Self.incomingTaskMillisecondsMax)))
+        let deadline = clock.now + timeout
+        var open: (attempt: NexusAttempt, timer: any ScheduledTimer, request: Temporal.NexusRequest)?
+        let end = { [self] (outcome: NexusOutcome) in
+            guard let (attempt, timer, _) = open.take() else { return }
+            (count, byteCount) = (count - 1, byteCount - size)
+            timer.cancel()
+            attempt.withdraw()
+            call.respond(RunNexusTaskResponse(outcome: outcome.bounded.encoded()))
+        }
+        let attempt = NexusAttempt(
+            target: .worker(.init(namespace: asked.targetNamespace, taskQueue: asked.taskQueue)), dueMilliseconds: now,
+            load: { body in
+                guard var request = open?.request else { return body(nil) }
+                let left = max(1, Int64((deadline - min(deadline, clock.now)) / 1_000_000))
+                request.header[NexusHeader.timeout] = "\(left)ms"
+                request.scheduledTime = Temporal.Timestamp(milliseconds: now)
+                body(NexusTask(request: request, timeoutMilliseconds: left))
+            },
+            finish: { outcome, completion in
+                end(outcome)
+                completion(nil)
+            })
+        open = (attempt, clock.schedule(after: timeout) { end(.upstreamTimeout) }, request)
+        call.onCancel = { end(.upstreamTimeout) }
+        workflows.nexus.workerCarrier.carry(attempt)
+    }
+}

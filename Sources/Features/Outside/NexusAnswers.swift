@@ -1,0 +1,66 @@
+import RaftoralBase
+import RaftoralProtoJSON
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+// The responses of Nexus over HTTP.
+extension HTTPExchange {
+    /// A worker chooses the type of a result, so the other fields keep browsers from running it.
+    func answer(_ status: Int, _ fields: HTTPFields = [], _ content: NexusContent = .init(type: "", body: [])) {
+        let usual = HTTPResponse.jsonFields.filter { $0.name != "content-type" }
+        let type: HTTPFields = content.type.isEmpty ? [] : [("content-type", content.type)]
+        respond(HTTPResponse(status: status, fields: usual + type + fields, body: content.body))
+    }
+
+    func answer(_ outcome: NexusOutcome, isCancellation: Bool) {
+        let links = NexusHeader.fields(ofEncoded: outcome.links)
+        switch outcome.kind {
+        case .completed where isCancellation: answer(202)
+        case .completed: answer(200, links, NexusContent(payload: outcome.content))
+        case .started: answer(201, links, Self.json(FlatJSON.object([("token", outcome.token), ("state", "running")])))
+        default:
+            let failure = try? Temporal.Failure(decoding: outcome.content)
+            let cause = head[NexusHeader.failureSupport] == "true" ? [] : failure?.cause ?? []
+            guard case .nexusHandlerFailureInfo(let info)? = failure?.failureInfo else {
+                // SDKs wrap the error of an operation.
+                var isWrapped = outcome.kind == .canceled
+                if case .applicationFailureInfo(let info)? = failure?.failureInfo {
+                    isWrapped = info.type == "OperationError"
+                }
+                let body = NexusFailureJSON(temporal: isWrapped && !cause.isEmpty ? cause : outcome.content).json
+                let status = outcome.kind == .retry || isCancellation ? 500 : 424
+                return answer(status, status == 424 ? [(NexusHeader.state, outcome.state)] : [], Self.json(body))
+            }
+            let retry: HTTPFields =
+                info.retryBehavior == .unspecified
+                ? [] : [(NexusHeader.retryable, "\(info.retryBehavior == .retryable)")]
+            let body = NexusFailureJSON(temporal: cause.isEmpty ? outcome.content : cause).json
+            answer(Self.status(of: info.type), retry, Self.json(body))
+        }
+    }
+
+    /// - Parameter type: of a handler error.
+    func fail(_ type: String, _ message: String) {
+        let fields: HTTPFields = type == "UNAUTHENTICATED" ? [("www-authenticate", "Bearer")] : []
+        answer(Self.status(of: type), fields, Self.json(NexusFailureJSON(handlerError: type, message).json))
+    }
+
+    func fail(_ status: GRPCStatus) {
+        let type =
+            switch status.code {
+            case .invalidArgument, .failedPrecondition: "BAD_REQUEST"
+            case .unauthenticated: "UNAUTHENTICATED"
+            case .permissionDenied: "UNAUTHORIZED"
+            case .notFound: "NOT_FOUND"
+            case .resourceExhausted: "RESOURCE_EXHAUSTED"
+            case .deadlineExceeded: "UPSTREAM_TIMEOUT"
+            default: "UNAVAILABLE"
+            }
+        fail(type, status.message)
+    }
+
+    private static func status(of type: String) -> Int {
+        NexusHeader.errorTypes.first { $0.type == type }?.status ?? 500
+    }
+    private static func json(_ body: [UInt8]) -> NexusContent { NexusContent(type: "application/json", body: body) }
+}

@@ -1,0 +1,215 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralProtoJSON
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// The paths of Nexus on the port of every node. No body is read before its sender has shown a callback token or a role.
+struct NexusRoutes {
+    static let completionPath = ["nexus", "callback"]
+    /// Roles that are limited to a service go by this path.
+    private static let methodPath = "/temporal.api.workflowservice.v1.WorkflowService/DispatchNexusTask"
+    /// The caller's credentials, and what the task has in fields of its own.
+    private static let withheldHeaders: Set = [
+        "authorization", "cookie", "user-agent", "accept-encoding", "content-type", NexusHeader.link,
+        NexusHeader.requestID, NexusHeader.failureSupport,
+    ]
+
+    let workflows: Workflows
+    unowned let router: Router
+
+    /// False: the path is none of Nexus.
+    func serve(_ exchange: HTTPExchange, _ target: RequestTarget) -> Bool {
+        let names = target.names
+        func has(_ pattern: String) -> Bool {
+            names.starts(with: pattern.split(separator: "/")) { $1 == "*" || $0 == $1 }
+        }
+        let action: () -> Void
+        if names == Self.completionPath || names.count == 4 && has("namespaces/*/nexus/callback") {
+            action = { complete(exchange) }
+        } else if has("nexus/endpoints/*/services/*/*") {
+            action = { dispatch(exchange, target, names[4...]) { $0.endpoints[id: names[2]]?.spec } }
+        } else if has("namespaces/*/task-queues/*/nexus-services/*/*") {
+            let worker = Temporal.EndpointTarget.Worker(namespace: names[1], taskQueue: names[3])
+            action = { dispatch(exchange, target, names[5...]) { _ in .init(target: .init(variant: .worker(worker))) } }
+        } else {
+            return false
+        }
+        let texts = target.segments + target.parameters.map(\.value)
+        if exchange.head.method != "POST" {
+            exchange.fail("NOT_IMPLEMENTED", "this path takes POST")
+        } else if texts.contains(where: { $0.contains(0) }) {
+            exchange.fail("BAD_REQUEST", "the URL has the character U+0000")
+        } else {
+            action()
+        }
+        return true
+    }
+
+    /// Gives `body` what this node has, if it has it; else what it has after it has caught up.
+    private func find<Found>(
+        for exchange: HTTPExchange, _ look: @escaping (ExecutionMachine) -> Found?, _ body: @escaping (Found?) -> Void
+    ) {
+        if let found = look(workflows.engine) { return body(found) }
+        workflows.group.readBarrier { result in
+            if case .failure(let error) = result { return exchange.fail(error.status) }
+            body(look(workflows.engine))
+        }
+    }
+
+    // MARK: - Completions
+
+    /// The token is the sender's right: handlers outside have no role.
+    private func complete(_ exchange: HTTPExchange) {
+        let token = exchange.head[NexusEndpoints.callbackTokenHeader] ?? ""
+        let kinds: [String: NexusOutcomeKind] = ["succeeded": .completed, "failed": .failed, "canceled": .canceled]
+        guard let kind = kinds[exchange.head[NexusHeader.state] ?? ""] else {
+            return exchange.fail("BAD_REQUEST", "Nexus-Operation-State must be succeeded, failed or canceled")
+        }
+        find(for: exchange, { $0.endpoints.reference(in: token) }) { reference in
+            guard reference != nil else {
+                return exchange.fail(
+                    "BAD_REQUEST",
+                    "invalid callback token: send the Nexus-Callback-* headers of the start, without that prefix")
+            }
+            exchange.readBody { body in
+                do throws(JSONFailure) {
+                    let outcome = try Self.outcome(kind, exchange.head, body)
+                    propose(.init(token: token, outcome: outcome.bounded), for: exchange)
+                } catch {
+                    exchange.fail("BAD_REQUEST", "the body cannot be read: \(error)")
+                }
+            }
+        }
+    }
+
+    private static func outcome(_ kind: NexusOutcomeKind, _ head: HTTPRequestHead, _ body: [UInt8])
+        throws(JSONFailure) -> NexusOutcome
+    {
+        var outcome = NexusOutcome(
+            kind: kind, token: head[NexusEndpoints.operationTokenHeader] ?? "",
+            links: NexusHeader.encodedLinks(in: head.fields))
+        if kind == .completed {
+            outcome.content = try NexusContent(type: head["content-type"] ?? "", body: body).payload()
+        } else {
+            let failure =
+                body.isEmpty
+                ? NexusFailureJSON(message: "operation \(outcome.state)") : try NexusFailureJSON(json: body)
+            outcome.content = failure.temporal(isCanceled: kind == .canceled)
+        }
+        return outcome
+    }
+
+    private func propose(_ completion: ExecutionCommand.CompleteOperation, for exchange: HTTPExchange) {
+        workflows.group.propose(.completeOperation(completion)) { result in
+            switch result {
+            case .success(.refused(.notFound(let reason))): exchange.fail("NOT_FOUND", reason)
+            case .success(.refused(.invalid(let reason))): exchange.fail("BAD_REQUEST", reason)
+            case .success(.refused): exchange.fail("UNAVAILABLE", "the result cannot be stored now: send it again")
+            case .success: exchange.answer(200)
+            case .failure(let error): exchange.fail(error.status)
+            }
+        }
+    }
+
+    // MARK: - Starts and cancellations
+
+    /// - Parameter names: the service, the operation, and perhaps `cancel`.
+    private func dispatch(
+        _ exchange: HTTPExchange, _ target: RequestTarget, _ names: ArraySlice<String>,
+        to endpoint: @escaping (ExecutionMachine) -> Temporal.EndpointSpec?
+    ) {
+        let caller = exchange.caller(of: Self.methodPath)
+        if let refusal = router.refusal(of: caller, needing: .operator_, in: nil) { return exchange.fail(refusal) }
+        guard names.count == 2 || names.count == 3 && names.last == "cancel", !names.contains("") else {
+            return exchange.fail("NOT_FOUND", "the path must end in SERVICE/OPERATION or SERVICE/OPERATION/cancel")
+        }
+        find(for: exchange, endpoint) { spec in
+            guard let spec else { return exchange.fail("NOT_FOUND", "no Nexus endpoint has this id") }
+            guard case .worker(let worker)? = spec.target?.variant else {
+                return exchange.fail("BAD_REQUEST", "the target of this endpoint is a URL: call that")
+            }
+            let refusal =
+                router.refusal(of: caller, needing: .operator_, in: worker.namespace) ?? exchange.obstacleToWaiting
+                ?? Validation.queue(worker.taskQueue).map { GRPCStatus(.invalidArgument, $0) }
+            if let refusal { return exchange.fail(refusal) }
+            exchange.readBody { body in
+                do throws(GRPCStatus) {
+                    var request = try request(exchange.head, target, Array(names), body)
+                    request.endpoint = spec.name
+                    try run(request, at: worker, for: exchange)
+                } catch {
+                    exchange.fail(error)
+                }
+            }
+        }
+    }
+
+    private func request(_ head: HTTPRequestHead, _ target: RequestTarget, _ names: [String], _ body: [UInt8])
+        throws(GRPCStatus) -> Temporal.NexusRequest
+    {
+        func parameter(_ name: String) -> String? {
+            target.parameters.first { $0.name == name }.map { String(decoding: $0.value, as: UTF8.self) }
+        }
+        var request = Temporal.NexusRequest(capabilities: .init(temporalFailureResponses: true))
+        var callbackHeader: [String: String] = [:]
+        for (name, value) in head.fields.reversed() where !OutsideRequest.isReserved(name) {
+            if name.hasPrefix(NexusHeader.callbackPrefix) {
+                callbackHeader[String(name.dropFirst(NexusHeader.callbackPrefix.count))] = value
+            } else if !Self.withheldHeaders.contains(name) {
+                request.header[name] = value
+            }
+        }
+        guard names.count == 2 else {
+            guard let token = head[NexusEndpoints.operationTokenHeader] ?? parameter("token"), !token.isEmpty else {
+                throw GRPCStatus(.invalidArgument, "a cancellation needs the header Nexus-Operation-Token")
+            }
+            request.variant = .cancelOperation(
+                .init(service: names[0], operation: names[1], operationID: token, operationToken: token))
+            return request
+        }
+        let payload: [UInt8]
+        do throws(JSONFailure) {
+            payload = try NexusContent(type: head["content-type"] ?? "", body: body).payload()
+        } catch {
+            throw GRPCStatus(.invalidArgument, "the body cannot be read: \(error)")
+        }
+        if let problem = Validation.payload(payload.count, "Input") { throw GRPCStatus(.invalidArgument, problem) }
+        // A request that is forwarded again after a change of leader must start nothing twice.
+        let id = head[NexusHeader.requestID].flatMap { $0.isEmpty ? nil : $0 } ?? workflows.node.makeRequestID()
+        request.variant = .startOperation(
+            .init(
+                service: names[0], operation: names[1], requestID: id, callback: parameter("callback") ?? "",
+                payload: payload, callbackHeader: callbackHeader, links: NexusHeader.links(in: head.fields)))
+        return request
+    }
+
+    private func run(
+        _ request: Temporal.NexusRequest, at worker: Temporal.EndpointTarget.Worker, for exchange: HTTPExchange
+    )
+        throws(GRPCStatus)
+    {
+        let longest = IncomingTasks.incomingTaskMillisecondsMax
+        guard let asked = NexusHeader.milliseconds(exchange.head[NexusHeader.timeout] ?? "\(longest)ms") else {
+            throw GRPCStatus(.invalidArgument, "Request-Timeout is a number and ms, s or m, such as 10s")
+        }
+        // The caller is to get the answer that the time is up, before it stops waiting.
+        let timeout = min(asked, longest)
+        let task = RunNexusTaskRequest(
+            targetNamespace: worker.namespace, taskQueue: worker.taskQueue, request: request.encoded(),
+            timeoutMilliseconds: timeout - min(timeout / 10, 1_000))
+        let isCancellation = NexusTask(request: request, timeoutMilliseconds: 0).isCancellation
+        exchange.onCancel = router.call(task, timeout: .milliseconds(UInt64(timeout))) { result in
+            switch result {
+            case .success(let answer):
+                let outcome = (try? NexusOutcome(decoding: answer.outcome)) ?? .upstreamTimeout
+                exchange.answer(outcome, isCancellation: isCancellation)
+            case .failure(let status): exchange.fail(status)
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+/// A payload of Temporal's API as the body of a Nexus request or response, with the media types that Temporal uses.
+package struct NexusContent {
+    private static let wholePayload = "application/x-temporal-payload"
+    private static let unknownEncoding = "unknown/nexus-content"
+
+    /// Empty: the message has no `Content-Type`.
+    package let type: String
+    package let body: [UInt8]
+
+    package init(type: String, body: [UInt8]) {
+        self.type = type
+        self.body = body
+    }
+
+    /// A payload with more metadata than its media type can tell, such as an encrypted one, is sent whole.
+    package init(payload: [UInt8]) {
+        let fields = NumberedFields(payload[...])
+        let metadata = fields.parts(1)
+        let text = { (name: String) in metadata.last { $0.text(1) == name }?.text(2) ?? "" }
+        let (message, other) = (text("messageType"), text("type"))
+        let isPlain = { (text: String) in !text.isEmpty && text.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F } }
+        let hasName = isPlain(message) && !message.contains { "\"\\; ".contains($0) }
+        let type: String? =
+            switch (text("encoding"), metadata.count) {
+            case ("", 0), ("binary/null", 1): fields.bytes(2).isEmpty ? "" : nil
+            case ("json/plain", 1): "application/json"
+            case ("binary/plain", 1): "application/octet-stream"
+            case ("json/protobuf", 2) where hasName: "application/json; format=protobuf; message-type=\"\(message)\""
+            case ("binary/protobuf", 2) where hasName: "application/x-protobuf; message-type=\"\(message)\""
+            case (Self.unknownEncoding, 1): ""
+            case (Self.unknownEncoding, 2) where isPlain(other): other
+            default: nil
+            }
+        if let type, !fields.has(3) {
+            self.init(type: type, body: Array(fields.bytes(2)))
+        } else {
+            self.init(type: Self.wholePayload, body: payload)
+        }
+    }
+
+    package func payload() throws(JSONFailure) -> [UInt8] {
+        let parts = type.split(separator: ";").map { $0.filter { !" \t\"".contains($0) } }
+        let parameter = { (name: String) in
+            parts.first { $0.lowercased().hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
+        }
+        var metadata = [("encoding", Self.unknownEncoding)] + (type.isEmpty ? [] : [("type", type)])
+        switch (parts.first?.lowercased(), parameter("message-type")) {
+        case (Self.wholePayload, _):
+            // One that workers cannot decode would fail every task of the workflow.
+            _ = try Transcoder.exact.json(Schema.embedded.temporal("common.v1.Payload"), message: body)
+            return body
+        case (nil, _) where body.isEmpty: metadata = [("encoding", "binary/null")]
+        case ("application/json", let name?): metadata = [("encoding", "json/protobuf"), ("messageType", name)]
+        case ("application/json", nil): metadata = [("encoding", "json/plain")]
+        case ("application/x-protobuf", let name?): metadata = [("encoding", "binary/protobuf"), ("messageType", name)]
+        case ("application/octet-stream", nil): metadata = [("encoding", "binary/plain")]
+        default: break
+        }
+        return Self.payload(metadata, data: body)
+    }
+
+    static func payload(_ metadata: [(String, String)], data: [UInt8]) -> [UInt8] {
+        var output = WireOutput()
+        for (name, value) in metadata {
+            let start = output.bytes.count
+            output.text(1, name)
+            output.text(2, value)
+            output.wrap(from: start, as: 1)
+        }
+        if !data.isEmpty { output.bytes(2, data[...]) }
+        return output.bytes
+    }
+}

@@ -1,0 +1,228 @@
+/// A failure as Nexus has it in JSON, and its conversion from and to an encoded failure of Temporal's API.
+package struct NexusFailureJSON {
+    /// Causes of a failure from a URL that are kept.
+    static let nexusCauseCountMax = 16
+    private static let temporalType = "temporal.api.failure.v1.Failure"
+    private static let handlerType = "nexus.HandlerError"
+
+    /// The numbers of `temporal.api.failure.v1.Failure`.
+    private enum Field {
+        static let (message, stackTrace, cause): (UInt64, UInt64, UInt64) = (1, 3, 4)
+        static let (application, canceled, handler): (UInt64, UInt64, UInt64) = (5, 7, 14)
+    }
+
+    package var message = ""
+    private var stackTrace = ""
+    private var metadata: [(name: String, value: String)] = []
+    /// JSON.
+    private var details: [UInt8] = []
+    /// None or one.
+    private var causes: [NexusFailureJSON] = []
+
+    private func metadata(_ name: String) -> String? { metadata.last { $0.name == name }?.value }
+
+    private var isHandlerError: Bool { metadata("type") == Self.handlerType }
+
+    /// Of an operation error.
+    package var operationState: String? { FlatJSON.text("state", in: details) }
+
+    package init(message: String = "") { self.message = message }
+
+    // MARK: JSON
+
+    package init(json: [UInt8]) throws(JSONFailure) {
+        var reader = JSONReader(json[...])
+        try self.init(&reader, depth: 0)
+        try reader.end()
+    }
+
+    private init(_ reader: inout JSONReader, depth: Int) throws(JSONFailure) {
+        try reader.beginObject()
+        while let name = try reader.nextName() {
+            if try reader.kind() == .null, reader.takeNull() { continue }
+            switch name {
+            case "message": message = try reader.text()
+            case "stackTrace": stackTrace = try reader.text()
+            case "cause" where depth < Self.nexusCauseCountMax: causes = [try Self(&reader, depth: depth + 1)]
+            case "metadata":
+                try reader.beginObject()
+                while let key = try reader.nextName() { metadata.append((key, try reader.text())) }
+            case "details":
+                var writer = JSONWriter()
+                try reader.copyValue(to: &writer)
+                details = writer.bytes
+            default: try reader.skipValue()
+            }
+        }
+    }
+
+    package var json: [UInt8] {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.name("message")
+        writer.string(message)
+        if !stackTrace.isEmpty {
+            writer.name("stackTrace")
+            writer.string(stackTrace)
+        }
+        if !metadata.isEmpty {
+            writer.name("metadata")
+            writer.literal(FlatJSON.object(metadata)[...])
+        }
+        for (name, value) in [("details", details), ("cause", causes.first?.json ?? [])] where !value.isEmpty {
+            writer.name(name)
+            writer.literal(value[...])
+        }
+        writer.endObject()
+        return writer.bytes
+    }
+
+    // MARK: From Temporal
+
+    /// - Parameter type: such as `BAD_REQUEST`.
+    package init(handlerError type: String, _ message: String, isRetryable: Bool? = nil) {
+        self.message = message
+        metadata = [("type", Self.handlerType)]
+        details = FlatJSON.object([("type", type)])
+        if let isRetryable {
+            details.insert(contentsOf: #","retryableOverride":\#(isRetryable)"#.utf8, at: details.count - 1)
+        }
+    }
+
+    /// Readers that know Temporal find all causes in the details. Others get the first ones as `cause`.
+    package init(temporal failure: [UInt8]) { self.init(temporal: failure[...], causeCount: 3) }
+
+    private init(temporal failure: ArraySlice<UInt8>, causeCount: Int) {
+        let fields = NumberedFields(failure)
+        if let info = fields.parts(Field.handler).last {
+            let behavior = info.number(2) ?? 0
+            self.init(handlerError: info.text(1), "", isRetryable: behavior == 0 ? nil : behavior == 1)
+        } else {
+            self.init()
+            if let found = try? Self.details(of: failure) {
+                (metadata, details) = ([("type", Self.temporalType)], found)
+            }
+        }
+        (message, stackTrace) = (fields.text(Field.message), fields.text(Field.stackTrace))
+        if fields.has(Field.cause), causeCount > 0 {
+            causes = [Self(temporal: fields.bytes(Field.cause), causeCount: causeCount - 1)]
+        }
+    }
+
+    private static func details(of failure: ArraySlice<UInt8>) throws(JSONFailure) -> [UInt8] {
+        let json = try Transcoder.exact.json(Schema.embedded.temporal("failure.v1.Failure"), message: Array(failure))
+        var (reader, writer) = (JSONReader(json[...]), JSONWriter())
+        try reader.beginObject()
+        writer.beginObject()
+        while let name = try reader.nextName() {
+            if name == "message" || name == "stackTrace" {
+                try reader.skipValue()
+            } else {
+                writer.name(name)
+                try reader.copyValue(to: &writer)
+            }
+        }
+        writer.endObject()
+        return writer.bytes
+    }
+
+    // MARK: To Temporal
+
+    /// - Parameter isCanceled: it is the failure of an operation that has ended as canceled, which SDKs tell by the kind.
+    package func temporal(isCanceled: Bool = false) -> [UInt8] {
+        if metadata("unwrap-error") == "true", let cause = causes.first {
+            return cause.temporal(isCanceled: isCanceled)
+        }
+        var output = WireOutput()
+        let own = metadata("type") == Self.temporalType ? try? Self.failure(details) : nil
+        let fields = NumberedFields(own?[...] ?? [])
+        if isCanceled, own != nil, !fields.has(Field.canceled) {
+            output.text(Field.message, Self.plain(message))
+            output.bytes(Field.cause, temporal()[...])
+            output.bytes(Field.canceled, [])
+            return output.bytes
+        }
+        if !fields.has(Field.message) { output.text(Field.message, Self.plain(message)) }
+        if !fields.has(Field.stackTrace), !stackTrace.isEmpty { output.text(Field.stackTrace, Self.plain(stackTrace)) }
+        if !fields.has(Field.cause), let cause = causes.first { output.bytes(Field.cause, cause.temporal()[...]) }
+        if let own {
+            output.append(own[...])
+        } else if isCanceled {
+            output.bytes(Field.canceled, [])
+        } else {
+            writeKind(to: &output)
+        }
+        return output.bytes
+    }
+
+    /// The failure of a response whose status says that it is a handler error of this type.
+    /// - Parameter isRetryable: what the response's header says.
+    package func temporal(handlerError type: String, isRetryable: Bool?) -> [UInt8] {
+        var error = isHandlerError ? self : Self(handlerError: type, message)
+        if !isHandlerError { error.causes = [self] }
+        let said = isHandlerError ? retryableOverride : nil
+        error.details = Self(handlerError: type, "", isRetryable: isRetryable ?? said).details
+        return error.temporal()
+    }
+
+    private var retryableOverride: Bool? {
+        var reader = JSONReader(details[...])
+        guard (try? reader.beginObject()) != nil else { return nil }
+        while let name = try? reader.nextName() {
+            if name == "retryableOverride" { return try? reader.boolean() }
+            guard (try? reader.skipValue()) != nil else { return nil }
+        }
+        return nil
+    }
+
+    private func writeKind(to output: inout WireOutput) {
+        let start = output.bytes.count
+        if isHandlerError {
+            output.text(1, Self.plain(FlatJSON.text("type", in: details) ?? "INTERNAL"))
+            if let retryableOverride { output.number(2, retryableOverride ? 1 : 2) }
+            return output.wrap(from: start, as: Field.handler)
+        }
+        guard !metadata.isEmpty || !details.isEmpty else { return }
+        let isOperationError = metadata("type") == "nexus.OperationError"
+        if !isOperationError {
+            var rest = Self()
+            (rest.metadata, rest.details) = (metadata, details)
+            output.bytes(1, NexusContent.payload([("encoding", "json/plain")], data: rest.json)[...])
+            output.wrap(from: start, as: 3)
+        }
+        output.text(1, isOperationError ? "OperationError" : "NexusFailure")
+        output.number(2, 1)
+        output.wrap(from: start, as: Field.application)
+    }
+
+    private static func failure(_ json: [UInt8]) throws(JSONFailure) -> [UInt8] {
+        try Transcoder.exact.message(Schema.embedded.temporal("failure.v1.Failure"), json: json)
+    }
+
+    /// No string of a node's messages can carry U+0000.
+    private static func plain(_ text: String) -> String {
+        String(decoding: text.utf8.filter { $0 != 0 }, as: UTF8.self)
+    }
+}
+
+/// JSON objects whose values are strings.
+package enum FlatJSON {
+    package static func object(_ members: [(name: String, value: String)]) -> [UInt8] {
+        var writer = JSONWriter()
+        writer.beginObject()
+        for (name, value) in members {
+            writer.name(name)
+            writer.string(value)
+        }
+        writer.endObject()
+        return writer.bytes
+    }
+
+    /// Nil unless `json` is an object with a string of this name.
+    package static func text(_ name: String, in json: [UInt8]) -> String? { JSONReader(json[...]).member(name) }
+}
+
+/// RFC 3339, in UTC.
+package func timestampText(milliseconds: Int64) -> String? {
+    ScalarTexts.text(timestamp: (milliseconds / 1000, Int32(milliseconds % 1000) * 1_000_000))
+}

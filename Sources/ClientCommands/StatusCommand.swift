@@ -97,6 +97,7 @@ extension WaitReason {
         case .paused: "for paused activities"
         case .workflowPaused: "for the end of their pause"
         case .child: "for children"
+        case .operation: "for Nexus operations"
         case .timer: "for timers"
         case .delayedStart: "for their start time"
         case .signal: "for signals"

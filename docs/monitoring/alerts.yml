@@ -10,14 +10,14 @@ groups:
           summary: "{{ $value }} workflows wait for {{ $labels.queue }} in {{ $labels.namespace }}, which no worker polls"
           runbook: docs/operating/monitoring.md#raftoralnoworker
       - alert: RaftoralTasksFail
-        expr: sum by (job, namespace, type, reason) (raftoral_stuck_workflows{reason=~"WorkflowTaskFails|ActivityFails"}) > 0
+        expr: sum by (job, namespace, type, reason) (raftoral_stuck_workflows{reason=~"WorkflowTaskFails|ActivityFails|OperationFails"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are stuck: {{ $labels.reason }}"
           runbook: docs/operating/monitoring.md#raftoraltasksfail
       - alert: RaftoralBacklog
-        expr: sum by (job, namespace, queue, reason) (raftoral_stuck_workflows{reason=~"Backlog|Limit"}) > 0
+        expr: sum by (job, namespace, queue, reason) (raftoral_stuck_workflows{reason=~"Backlog|Limit|NoHandler"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

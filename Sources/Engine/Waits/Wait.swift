@@ -7,7 +7,13 @@ package struct Wait: Sendable {
     package enum Kind: Int64, CaseIterable, Sendable {
         case queuedWorkflowTask, queuedActivity, admission, workflowTaskFails, activityFails
         case workflowTask, activity, paused, child, timer, delayedStart, signal
+        case queuedOperation = 80, operationFails, operation
         case workflowPaused = 95
+
+        /// Whether runs that wait for this are stuck, or become so with time.
+        package var mayBeStuck: Bool {
+            rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
+        }
     }
 
     package static let nonDeterminism = "non-determinism"
@@ -19,7 +25,7 @@ package struct Wait: Sendable {
     // Runs with the same values of these, and of the same type, are counted together.
     package var kind: Kind
     package var queue: String
-    /// Only if it fails.
+    /// Only if it fails. Or the Nexus endpoint that fails or has not answered.
     package var failingActivity = ""
     /// One of the constants, the type of the failure, or the version to which a queued run is pinned. Empty: it is not known.
     package var cause = ""
@@ -62,6 +68,10 @@ extension Execution {
                 kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: slot.waitingMilliseconds,
                 name: awaitedLimit ?? "")
         }
+        let operation = state.operations.isEmpty ? nil : operationWait
+        if let operation, operation.kind.mayBeStuck, state.workflowTask == nil, activityWait?.kind.mayBeStuck != true {
+            return operation
+        }
         if let task = state.workflowTask, task.startedIndex == 0 {
             return Wait(
                 kind: .queuedWorkflowTask, queue: queue, cause: pinCause, sinceMilliseconds: task.scheduledMilliseconds)
@@ -81,6 +91,7 @@ extension Execution {
             return Wait(
                 kind: .signal, queue: queue, untilMilliseconds: timer?.fireMilliseconds ?? 0, name: awaitedMessage)
         }
+        if let operation { return operation }
         if let child = state.children.first {
             return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
         }

@@ -48,7 +48,8 @@ struct Explanation {
             case .backlog: [queue]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails: [type, cause]
-            case .activityFails: [(WaitColumn.activity.rawValue, group.activity), cause]
+            case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
+            case .noHandler: [(WaitColumn.activity.rawValue, group.activity)]
             default: []
             }
         return terms.reduce(query([reason])) { query, term in
@@ -64,6 +65,7 @@ struct Explanation {
     private var type: String { Self.short(group.type) }
     private var queue: String { "\"\(Self.short(group.queue))\"" }
     private var name: String { Self.short(wait?.name ?? group.activity) }
+    private var endpoint: String { "Nexus endpoint \"\(Self.short(group.activity))\"" }
     private var tasks: String { QueueName(group).isForActivities ? "activities" : "workflow tasks" }
 
     private static func short(_ name: String) -> String { name.shortened(to: 100) }
@@ -109,6 +111,10 @@ struct Explanation {
             return group.kind == .admission
                 ? "Runs of \(type) wait for \(name.isEmpty ? "their limit" : name)."
                 : "A rate or a limit of the task queue \(queue) holds its \(tasks) back."
+        case .operationFails: return "Operation \(name) at \(endpoint) keeps failing\(failure(group.cause))"
+        case .noHandler: return "No handler takes the operations of \(endpoint), or its handlers do not keep up."
+        case .operation: return "operation \(name)"
+        case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
         case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
         case .workflowTask: return isSwift ? "its code" : "its workflow task"
         case .activity: return "activity \(name)"
@@ -145,6 +151,9 @@ struct Explanation {
             return isBusy
                 ? "If its workers are busy, add workers or slots. If they are gone, start them again."
                 : "Add workers, or let each execute more tasks at once."
+        case .operationFails: return "Mend the handler or what it depends on. It is tried again by itself."
+        case .noHandler:
+            return "Start or add workers for its target, which 'raftoral endpoint list' shows, or correct the target."
         case .limit:
             return "Wait, or raise the limit: 'raftoral limit list' and 'raftoral queue describe' show it."
         default: return ""

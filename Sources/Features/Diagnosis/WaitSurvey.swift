@@ -34,8 +34,8 @@ struct WaitSurvey {
         throws(StorageError)
     {
         (self.pollers, self.database, reader) = (pollers, database, RunReader(database, group: group))
-        let last = Wait.Kind.activityFails.rawValue
-        for kinds in ["kind <= \(last)", "kind > \(last)"] {
+        let critical = Wait.Kind.allCases.filter(\.mayBeStuck).map { "\($0.rawValue)" }.joined(separator: ", ")
+        for kinds in ["kind IN (\(critical))", "kind NOT IN (\(critical))"] {
             let end = entries.count + Self.groupCountMax
             for section in namespaces.flatMap(RunKind.sections) where entries.count < end {
                 try database.each(
@@ -47,7 +47,7 @@ struct WaitSurvey {
                 }
             }
         }
-        for place in entries.indices where entries[place].group.kind.rawValue <= last {
+        for place in entries.indices where entries[place].group.kind.mayBeStuck {
             entries[place].oldest = try oldest(of: entries[place].group)
         }
         try judgeVersions()
@@ -106,10 +106,11 @@ struct WaitSurvey {
         for (place, entry) in entries.enumerated() where unpolledVersions[entry.group.id] == nil {
             if entry.group.isQueued, let task = oldest[QueueName(entry.group)] {
                 entries[place].reason = reason(in: QueueName(entry.group), since: task.sinceMilliseconds)
-            } else if entry.group.kind == .admission, let since = entry.oldest?.sinceMilliseconds, pollers.hasLeader,
+            } else if entry.group.kind == .admission || entry.group.kind == .queuedOperation,
+                let since = entry.oldest?.sinceMilliseconds, pollers.hasLeader,
                 pollers.nowMilliseconds &- since > Self.queuedMillisecondsMax
             {
-                entries[place].reason = .limit
+                entries[place].reason = entry.group.kind == .admission ? .limit : .noHandler
             }
         }
     }
@@ -129,16 +130,18 @@ extension WaitGroup {
 }
 
 extension WaitReason {
-    static let stuck: [WaitReason] = [.noWorker, .workflowTaskFails, .activityFails, .backlog, .limit]
+    static let stuck: [WaitReason] = [
+        .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler,
+    ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
-        + [.workflowPaused]
+        + [.operation, .workflowPaused]
 
     /// As long as no queue is judged.
     init(_ kind: Wait.Kind) {
         self =
             switch kind {
-            case .queuedWorkflowTask, .queuedActivity, .admission: .queued
+            case .queuedWorkflowTask, .queuedActivity, .admission, .queuedOperation: .queued
             case .workflowTaskFails: .workflowTaskFails
             case .activityFails: .activityFails
             case .workflowTask: .workflowTask
@@ -146,6 +149,8 @@ extension WaitReason {
             case .paused: .paused
             case .workflowPaused: .workflowPaused
             case .child: .child
+            case .operationFails: .operationFails
+            case .operation: .operation
             case .timer: .timer
             case .delayedStart: .delayedStart
             case .signal: .signal

@@ -3357,7 +3357,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[16] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[19] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3373,28 +3373,34 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[16]
   { "WAIT_REASON_TIMER", "RAFTORAL__WAIT_REASON__WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_DELAYED_START", "RAFTORAL__WAIT_REASON__WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_SIGNAL", "RAFTORAL__WAIT_REASON__WAIT_REASON_SIGNAL", 13 },
+  { "WAIT_REASON_OPERATION_FAILS", "RAFTORAL__WAIT_REASON__WAIT_REASON_OPERATION_FAILS", 80 },
+  { "WAIT_REASON_NO_HANDLER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_HANDLER", 81 },
+  { "WAIT_REASON_OPERATION", "RAFTORAL__WAIT_REASON__WAIT_REASON_OPERATION", 82 },
   { "WAIT_REASON_CALLBACK_FAILS", "RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_FAILS", 90 },
   { "WAIT_REASON_WORKFLOW_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED", 95 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{90, 14},{95, 15},{0, 16}
+{0, 0},{80, 14},{90, 17},{95, 18},{0, 19}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[16] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[19] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
   { "WAIT_REASON_BACKLOG", 4 },
-  { "WAIT_REASON_CALLBACK_FAILS", 14 },
+  { "WAIT_REASON_CALLBACK_FAILS", 17 },
   { "WAIT_REASON_CHILD", 10 },
   { "WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_LIMIT", 5 },
+  { "WAIT_REASON_NO_HANDLER", 15 },
   { "WAIT_REASON_NO_WORKER", 1 },
+  { "WAIT_REASON_OPERATION", 16 },
+  { "WAIT_REASON_OPERATION_FAILS", 14 },
   { "WAIT_REASON_PAUSED", 9 },
   { "WAIT_REASON_QUEUED", 6 },
   { "WAIT_REASON_SIGNAL", 13 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
-  { "WAIT_REASON_WORKFLOW_PAUSED", 15 },
+  { "WAIT_REASON_WORKFLOW_PAUSED", 18 },
   { "WAIT_REASON_WORKFLOW_TASK", 7 },
   { "WAIT_REASON_WORKFLOW_TASK_FAILS", 2 },
 };
@@ -3405,11 +3411,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  16,
+  19,
   raftoral__wait_reason__enum_values_by_number,
-  16,
+  19,
   raftoral__wait_reason__enum_values_by_name,
-  3,
+  4,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

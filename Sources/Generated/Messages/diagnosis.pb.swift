@@ -19,6 +19,10 @@ public enum WaitReason: ProtobufEnum {
     case limit
     /// Only of problems, whose count is then one of callbacks.
     case callbackFails
+    /// The attempts to start or to cancel a Nexus operation.
+    case operationFails
+    /// Nobody takes such an attempt.
+    case noHandler
     /// Waiting normally.
     /// for a worker or a limit, and not for long.
     case queued
@@ -29,6 +33,8 @@ public enum WaitReason: ProtobufEnum {
     case paused
     case workflowPaused
     case child
+    /// Of Nexus: started, or before its second attempt.
+    case operation
     case timer
     case delayedStart
     /// Or an update: only a message can wake the run.
@@ -52,6 +58,9 @@ public enum WaitReason: ProtobufEnum {
         case 11: self = .timer
         case 12: self = .delayedStart
         case 13: self = .signal
+        case 80: self = .operationFails
+        case 81: self = .noHandler
+        case 82: self = .operation
         case 90: self = .callbackFails
         case 95: self = .workflowPaused
         default: self = .unrecognized(rawValue)
@@ -74,6 +83,9 @@ public enum WaitReason: ProtobufEnum {
         case .timer: 11
         case .delayedStart: 12
         case .signal: 13
+        case .operationFails: 80
+        case .noHandler: 81
+        case .operation: 82
         case .callbackFails: 90
         case .workflowPaused: 95
         case .unrecognized(let number): number

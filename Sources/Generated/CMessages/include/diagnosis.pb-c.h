@@ -63,6 +63,14 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_FAILS = 90,
   /*
+   * the attempts to start or to cancel a Nexus operation
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_OPERATION_FAILS = 80,
+  /*
+   * nobody takes such an attempt
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_NO_HANDLER = 81,
+  /*
    * Waiting normally.
    */
   /*
@@ -80,6 +88,10 @@ typedef enum _Raftoral__WaitReason {
   RAFTORAL__WAIT_REASON__WAIT_REASON_PAUSED = 9,
   RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED = 95,
   RAFTORAL__WAIT_REASON__WAIT_REASON_CHILD = 10,
+  /*
+   * of Nexus: started, or before its second attempt
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_OPERATION = 82,
   RAFTORAL__WAIT_REASON__WAIT_REASON_TIMER = 11,
   RAFTORAL__WAIT_REASON__WAIT_REASON_DELAYED_START = 12,
   /*

@@ -1,0 +1,193 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralTemporalMessages
+
+/// `raftoral endpoint …`, by the calls of Temporal's API.
+package struct EndpointCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "endpoint", abstract: "Create, show, change and delete Nexus endpoints.",
+        discussion: "Workflows of all namespaces call Nexus operations by the name of an endpoint.",
+        subcommands: [Create.self, Describe.self, List.self, Update.self, Delete.self])
+
+    package init() {}
+
+    struct Name: ParsableArguments {
+        @Argument(help: "The endpoint's name.") var name: String
+
+        // A node would list all endpoints.
+        func validate() throws { if name.isEmpty { throw ValidationError("The name of the endpoint is empty.") } }
+    }
+
+    struct Details: ParsableArguments {
+        @Option(help: "The namespace of the workers that handle its operations.") var targetNamespace: String?
+        @Option(help: "The task queue that these workers poll.") var targetTaskQueue: String?
+        @Option(help: "The URL that handles its operations, instead of workers.") var targetUrl: String?
+        @Option(help: "What the endpoint is for.") var description: String?
+
+        var namesWorkers: Bool { targetNamespace != nil || targetTaskQueue != nil }
+
+        func validate() throws {
+            guard namesWorkers, targetUrl != nil else { return }
+            throw ValidationError("Give either --target-url, or --target-namespace and --target-task-queue.")
+        }
+
+        /// What is not given stays as it is.
+        func applied(to old: Temporal.EndpointSpec) -> Temporal.EndpointSpec {
+            var spec = old
+            if let targetUrl { spec.target = .init(variant: .external(.init(url: targetUrl))) }
+            if namesWorkers {
+                let worker = Temporal.EndpointTarget.Worker(
+                    namespace: targetNamespace ?? old.worker?.namespace ?? "default",
+                    taskQueue: targetTaskQueue ?? old.worker?.taskQueue ?? "")
+                spec.target = .init(variant: .worker(worker))
+            }
+            if let description {
+                spec.description = description.isEmpty ? [] : Temporal.Payload.encoded(text: description)
+            }
+            return spec
+        }
+    }
+
+    struct Create: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Create an endpoint.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Name
+        @OptionGroup var details: Details
+
+        func validate() throws {
+            guard details.targetTaskQueue == nil, details.targetUrl == nil else { return }
+            throw ValidationError("Give the target: --target-task-queue with --target-namespace, or --target-url.")
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.CreateNexusEndpointRequest(spec: details.applied(to: .init(name: target.name)))
+            EndpointView(try await client.call(request, kind: .write).endpoint).report("is created", options)
+        }
+    }
+
+    struct Describe: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Show an endpoint.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Name
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let view = EndpointView(try await client.endpoint(target.name))
+            guard options.output == .table else { return Console.json(view) }
+            Console.show("\(view.name), id \(view.id), version \(view.version)")
+            Console.show("target \(view.target)")
+            if !view.description.isEmpty { Console.show("description \(view.description)") }
+        }
+    }
+
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "List the endpoints.")
+
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var views: [EndpointView] = []
+            var request = Temporal.ListNexusEndpointsRequest(pageSize: 1_000)
+            repeat {
+                let page = try await client.call(request)
+                views += page.endpoints.map(EndpointView.init)
+                request.nextPageToken = page.nextPageToken
+            } while !request.nextPageToken.isEmpty
+            views.sort { $0.name < $1.name }
+            guard options.output == .table else { return Console.json(["endpoints": views]) }
+            Console.table(["ENDPOINT", "TARGET", "DESCRIPTION"], views.map { [$0.name, $0.target, $0.description] })
+        }
+    }
+
+    struct Update: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Change the target or the description of an endpoint.",
+            discussion: "Requests that wait for a handler go to the new target.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Name
+        @OptionGroup var details: Details
+
+        func validate() throws {
+            guard !details.namesWorkers, details.targetUrl == nil, details.description == nil else { return }
+            throw ValidationError(
+                "Give what to change: --target-namespace, --target-task-queue, --target-url or --description.")
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let old = try await client.endpoint(target.name)
+            let request = Temporal.UpdateNexusEndpointRequest(
+                id: old.id, version: old.version, spec: details.applied(to: old.spec ?? .init()))
+            EndpointView(try await client.call(request, kind: .write).endpoint).report("is updated", options)
+        }
+    }
+
+    struct Delete: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete an endpoint.", discussion: "Its operations that no handler has started yet fail.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Name
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let old = try await client.endpoint(target.name)
+            do throws(ClientFailure) {
+                _ = try await client.call(
+                    Temporal.DeleteNexusEndpointRequest(id: old.id, version: old.version), kind: .write)
+            } catch {
+                // The call may have been repeated.
+                guard error.exit == .notFound else { throw error }
+            }
+            Console.answer(options.output, EndpointView(old), "✓ endpoint \(target.name) is deleted")
+        }
+    }
+}
+
+extension ClusterClient {
+    fileprivate func endpoint(_ name: String) async throws(ClientFailure) -> Temporal.Endpoint {
+        guard let endpoint = try await call(Temporal.ListNexusEndpointsRequest(name: name)).endpoints.first else {
+            throw ClientFailure("there is no Nexus endpoint '\(name)': 'raftoral endpoint list' shows all", .notFound)
+        }
+        return endpoint
+    }
+}
+
+extension Temporal.EndpointSpec {
+    fileprivate var worker: Temporal.EndpointTarget.Worker? {
+        if case .worker(let worker)? = target?.variant { worker } else { nil }
+    }
+}
+
+private struct EndpointView: Encodable {
+    var name, id, description: String
+    var version: Int64
+    var targetNamespace, targetTaskQueue, targetUrl: String?
+
+    init(_ endpoint: Temporal.Endpoint?) {
+        let spec = endpoint?.spec ?? .init()
+        (name, id, version) = (spec.name, endpoint?.id ?? "", endpoint?.version ?? 0)
+        description = Temporal.Payload.text(in: spec.description)
+        (targetNamespace, targetTaskQueue) = (spec.worker?.namespace, spec.worker?.taskQueue)
+        if case .external(let external)? = spec.target?.variant { targetUrl = external.url }
+    }
+
+    var target: String { targetUrl ?? "queue \(targetTaskQueue ?? "") in namespace \(targetNamespace ?? "")" }
+
+    func report(_ change: String, _ options: ClientOptions) {
+        Console.answer(options.output, self, "✓ endpoint \(name) \(change); target \(target)")
+    }
+}
+
+// A description is a payload with a JSON string, as Temporal's tools write it.
+extension Temporal.Payload {
+    fileprivate static func encoded(text: String) -> [UInt8] {
+        let json = (try? JSONEncoder().encode(text)).map { Array($0) } ?? []
+        return Self(metadata: ["encoding": Array("json/plain".utf8)], data: json).encoded()
+    }
+
+    fileprivate static func text(in encoded: [UInt8]) -> String {
+        guard let payload = try? Self(decoding: encoded), !payload.data.isEmpty else { return "" }
+        return (try? JSONDecoder().decode(String.self, from: Data(payload.data))) ?? "(\(payload.data.count) bytes)"
+    }
+}

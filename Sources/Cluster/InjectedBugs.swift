@@ -2,9 +2,9 @@
 /// interface is hidden behind `@_spi(Injected)`, and nothing else sets it.
 @_spi(Injected)
 public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
-    public let rawValue: UInt32
+    public let rawValue: UInt64
 
-    public init(rawValue: UInt32) { self.rawValue = rawValue }
+    public init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// Reads are answered from whatever this node knows.
     public static let readsWithoutBarrier = NodeInjectedBugs(rawValue: 1 << 0)
@@ -48,6 +48,10 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsSignalsOfEarlierRuns = NodeInjectedBugs(rawValue: 1 << 18)
     /// A start that is sent again after its activity has ended begins another one.
     public static let forgetsActivityStarts = NodeInjectedBugs(rawValue: 1 << 29)
+    /// Each attempt of a Nexus operation has another request id.
+    public static let changesRequestIDs = NodeInjectedBugs(rawValue: 1 << 48)
+    /// A run that continues as new does not pass on its completion callbacks.
+    public static let forgetsCallbacks = NodeInjectedBugs(rawValue: 1 << 49)
     /// A query waits for a moment without any workflow task.
     public static let queriesWaitForIdleness = NodeInjectedBugs(rawValue: 1 << 19)
     /// A poll whose task has ended before it was sent is neither answered nor queued again.

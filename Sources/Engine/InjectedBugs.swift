@@ -19,6 +19,8 @@ public struct EngineInjectedBugs: Sendable {
     public var ignoresPauses = false
     /// An update that breaks its workflow task comes with the next one again.
     public var keepsBreakingUpdates = false
+    /// A run that continues as new does not pass on its completion callbacks.
+    public var forgetsCallbacks = false
     /// A run knows only the last 16 signals of the runs before it.
     public var forgetsSignalsOfEarlierRuns = false
     /// A run whose worker pins it follows its target all the same.

@@ -121,6 +121,8 @@ public struct InjectedBug: Sendable {
         scenarioBug("an update breaks one task after the other", .keepsBreakingUpdates, .updates),
         scenarioBug("workers get the activities of a paused run", .ignoresPauses, .pause),
         scenarioBug("a repeated start begins another activity", .forgetsActivityStarts, .activities),
+        scenarioBug("attempts of an operation differ in their request ids", .changesRequestIDs, .nexus),
+        scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),

@@ -286,6 +286,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
+        engine.injectedBugs.forgetsCallbacks = injectedBugs.contains(.forgetsCallbacks)
         engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
         engine.injectedBugs.forgetsActivityStarts = injectedBugs.contains(.forgetsActivityStarts)
         engine.injectedBugs.ignoresEpochs = injectedBugs.contains(.ignoresEpochs)

@@ -30,7 +30,9 @@ final class Successor {
 
 extension ExecutionMachine {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
-        if !former.state.callbacks.isEmpty { successor.state.callbacks = former.state.callbacks }
+        if !former.state.callbacks.isEmpty, !injectedBugs.forgetsCallbacks {
+            successor.state.callbacks = former.state.callbacks
+        }
         update(insert(successor.state, change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input

@@ -8,6 +8,8 @@ final class ScenarioWorker {
 
     private let client: ScenarioClient
     private let queue: String
+    /// Of its polls.
+    private let namespace: String
     private let polls: NodeConnection
     private let answers: NodeConnection
     /// `temporal.api.deployment.v1.WorkerDeploymentOptions`
@@ -15,7 +17,10 @@ final class ScenarioWorker {
     private var onTask: (WorkflowTask) -> Void = { _ in }
 
     /// - Parameter connection: for all its calls. Nil: it polls at one node and answers at another one.
-    init(_ client: ScenarioClient, queue: String? = nil, connection: NodeConnection? = nil) {
+    init(
+        _ client: ScenarioClient, queue: String? = nil, namespace: String = "default", connection: NodeConnection? = nil
+    ) {
+        self.namespace = namespace
         self.client = client
         self.queue = queue ?? client.name
         polls = connection ?? client.connect()
@@ -29,7 +34,7 @@ final class ScenarioWorker {
 
     private func poll() {
         let request = Temporal.PollWorkflowTaskQueueRequest(
-            namespace: "default", taskQueue: .init(name: queue, kind: .normal), identity: queue,
+            namespace: namespace, taskQueue: .init(name: queue, kind: .normal), identity: queue,
             deploymentOptions: deploymentOptions)
         client.call(Path.pollWorkflowTaskQueue, request, WorkflowTask.self, over: polls, waitSeconds: 5) {
             [unowned self] result in
@@ -48,7 +53,7 @@ final class ScenarioWorker {
     private func readPages(of task: WorkflowTask) {
         guard !task.nextPageToken.isEmpty else { return onTask(task) }
         let request = Temporal.GetWorkflowExecutionHistoryRequest(
-            namespace: "default", execution: task.workflowExecution, nextPageToken: task.nextPageToken)
+            namespace: namespace, execution: task.workflowExecution, nextPageToken: task.nextPageToken)
         client.call(
             Path.getWorkflowExecutionHistory, request, Temporal.GetWorkflowExecutionHistoryResponse.self, over: polls,
             expects: { $0.code == .notFound }

@@ -30,12 +30,15 @@ public enum ScenarioKind: Sendable {
     case batch
     /// Activities without a workflow fail once, and then complete.
     case activities
+    /// A workflow calls Nexus operations in another namespace.
+    case nexus
     /// Tasks of two priorities and two fairness keys wait.
     case priorities
     /// A schedule acts each second, and backfills.
     case schedule
 
     public static let ordinary: [ScenarioKind] = [
+        .nexus,
         .pause,
         .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
@@ -56,6 +59,7 @@ public enum ScenarioKind: Sendable {
         case .versions: VersionScenario(client)
         case .batch: BatchScenario(client)
         case .activities: ActivityScenario(client)
+        case .nexus: NexusScenario(client)
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
         }

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
@@ -231,11 +231,12 @@ package final class NexusDispatcher: GroupService {
             return body(task)
         }
         let operation = run?.state.operations.first { $0.scheduledEventID == open.position.scheduledEventID }
-        guard let run, let operation, let due = operation.dueAttempt else {
+        guard let run, var operation, let due = operation.dueAttempt else {
             close(open)
             return body(nil)
         }
         open.due = due
+        if tasks.injectedBugs.contains(.changesRequestIDs) { operation.scheduled.requestID += "\(due.number)" }
         body(NexusTask(operation, due, of: run, engine.endpoints, now: group.milliseconds))
     }
 

@@ -1,0 +1,144 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// A workflow calls Nexus operations in another namespace. Each starts a workflow there, which continues as new and then ends. The
+/// handler fails some attempts after it has started the workflow, so requests are repeated, and callbacks overtake answers.
+final class NexusScenario: Scenario {
+    private typealias Path = ScenarioClient.Path
+    private static let oneHandler = "every operation starts one handler"
+    private static let oneResult = "every result of an operation arrives once"
+    private static let operationCount = 3
+
+    let client: ScenarioClient
+    private let caller: ScenarioWorker
+    private let handler: ScenarioWorker
+    /// By the name of the operation: the first run of its workflow.
+    private var handlerRuns: [String: String] = [:]
+    private var isEnding = false
+
+    init(_ client: ScenarioClient) {
+        self.client = client
+        (caller, handler) = (ScenarioWorker(client), ScenarioWorker(client, namespace: client.name))
+    }
+
+    // Each of these calls may be a repetition.
+    func begin() {
+        client.call(
+            Path.registerNamespace,
+            Temporal.RegisterNamespaceRequest(
+                namespace: client.name, workflowExecutionRetentionPeriod: .init(seconds: 86_400)),
+            Temporal.RegisterNamespaceResponse.self, expects: { $0.code == .alreadyExists }
+        ) { [unowned self] _ in
+            let target = Temporal.EndpointTarget(
+                variant: .worker(.init(namespace: client.name, taskQueue: client.name)))
+            client.call(
+                TemporalOperatorServicePath.createNexusEndpoint,
+                Temporal.CreateNexusEndpointRequest(spec: .init(name: client.name, target: target)),
+                Temporal.CreateNexusEndpointResponse.self, expects: { $0.code == .alreadyExists }
+            ) { [unowned self] _ in startCaller() }
+        }
+    }
+
+    private func startCaller() {
+        client.start(client.name) { [unowned self] _ in
+            client.expect(Self.oneResult, "the results of its operations", calmSeconds: 10)
+            caller.begin { [unowned self] in call(in: $0) }
+            handler.begin { [unowned self] in handle($0) }
+            poll(client.connect())
+        }
+    }
+
+    // MARK: - The caller
+
+    private func call(in task: ScenarioWorker.WorkflowTask) {
+        var (names, results): ([Int64: String], [Int64: [UInt8]]) = ([:], [:])
+        for event in task.events {
+            switch event.attributes {
+            case .nexusOperationScheduledEventAttributes(let scheduled): names[event.eventID] = scheduled.operation
+            case .nexusOperationCompletedEventAttributes(let end):
+                let expected = NexusOutcome.firstPayload(of: Temporal.payloads(text: names[end.scheduledEventID] ?? ""))
+                guard results.updateValue(end.result, forKey: end.scheduledEventID) == nil, end.result == expected
+                else {
+                    return client.fail(Self.oneResult, "event \(event.eventID) has a second or a wrong result")
+                }
+            case .nexusOperationFailedEventAttributes, .nexusOperationCanceledEventAttributes:
+                return client.fail(Self.oneResult, "event \(event.eventID) ends an operation without its result")
+            default: continue
+            }
+        }
+        guard results.count < Self.operationCount else {
+            if !isEnding { end() }
+            return
+        }
+        let commands: [Temporal.Command.Attributes] = (names.count..<Self.operationCount).map {
+            .scheduleNexusOperationCommandAttributes(
+                .init(endpoint: client.name, service: "scenario", operation: "operation-\($0)"))
+        }
+        caller.complete(task.completion(commands))
+    }
+
+    private func end() {
+        isEnding = true
+        client.terminateAndFinish(client.name)
+    }
+
+    // MARK: - The handler
+
+    private func poll(_ connection: NodeConnection) {
+        let request = Temporal.PollNexusTaskQueueRequest(namespace: client.name, taskQueue: .init(name: client.name))
+        client.call(
+            Path.pollNexusTaskQueue, request, Temporal.PollNexusTaskQueueResponse.self, over: connection, waitSeconds: 5
+        ) { [unowned self] result in
+            poll(connection)
+            guard let task = try? result.get(), case .startOperation(let start)? = task.request?.variant else { return }
+            self.start(start, token: task.taskToken)
+        }
+    }
+
+    private func start(_ operation: Temporal.StartOperationRequest, token: [UInt8]) {
+        let name = operation.operation
+        var request = client.startRequest(name)
+        (request.namespace, request.requestID) = (client.name, operation.requestID)
+        request.workflowIDConflictPolicy = .terminateExisting
+        request.completionCallbacks = [.init(nexus: .init(url: operation.callback, header: operation.callbackHeader))]
+        client.call(Path.startWorkflowExecution, request, Temporal.StartWorkflowExecutionResponse.self) {
+            [unowned self] result in
+            // A repetition finds the run that has continued the first one.
+            guard let started = try? result.get() else { return }
+            let known = handlerRuns.updateValue(started.firstExecutionRunID, forKey: name)
+            guard known == nil || known == started.firstExecutionRunID else {
+                return client.fail(Self.oneHandler, "\(name) has started a second workflow")
+            }
+            answer(token, of: name, fails: known == nil && name != "operation-0")
+        }
+    }
+
+    private func answer(_ token: [UInt8], of name: String, fails: Bool) {
+        guard !fails else {
+            let failure = NexusOutcome.handlerError(type: "UNAVAILABLE", message: "planned").content
+            return client.call(
+                Path.respondNexusTaskFailed,
+                Temporal.RespondNexusTaskFailedRequest(namespace: client.name, taskToken: token, failure: failure),
+                Temporal.RespondNexusTaskFailedResponse.self, expects: { $0.code == .notFound }, completion: { _ in })
+        }
+        let response = Temporal.NexusResponse(
+            variant: .startOperation(.init(variant: .asyncSuccess(.init(operationToken: name)))))
+        client.call(
+            Path.respondNexusTaskCompleted,
+            Temporal.RespondNexusTaskCompletedRequest(namespace: client.name, taskToken: token, response: response),
+            Temporal.RespondNexusTaskCompletedResponse.self, expects: { $0.code == .notFound }, completion: { _ in })
+    }
+
+    private func handle(_ task: ScenarioWorker.WorkflowTask) {
+        guard case .workflowExecutionStartedEventAttributes(let start)? = task.events.first?.attributes else { return }
+        let pause = Temporal.Duration(milliseconds: Int64(client.random.draw(UInt64(500)...1_500)))
+        var completion = task.completion([
+            start.continuedExecutionRunID.isEmpty
+                ? .continueAsNewWorkflowExecutionCommandAttributes(.init(backoffStartInterval: pause))
+                : .completeWorkflowExecutionCommandAttributes(.init(result: Temporal.payloads(text: start.workflowID)))
+        ])
+        completion.namespace = client.name
+        handler.complete(completion)
+    }
+}

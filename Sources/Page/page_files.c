@@ -47,6 +47,10 @@ static const uint8_t file_dom_js[] = {
 #embed "files/dom.js"
 };
 
+static const uint8_t file_endpoints_js[] = {
+#embed "files/endpoints.js"
+};
+
 static const uint8_t file_format_js[] = {
 #embed "files/format.js"
 };
@@ -123,6 +127,7 @@ static const raftoral_page_file files[] = {
     {"deployments.js", file_deployments_js, sizeof file_deployments_js},
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},
+    {"endpoints.js", file_endpoints_js, sizeof file_endpoints_js},
     {"format.js", file_format_js, sizeof file_format_js},
     {"main.js", file_main_js, sizeof file_main_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},

@@ -6,6 +6,7 @@ import re
 import sys
 
 import pytest
+from nexus_player import NexusPlayer
 from nodes import Processes, Program, wait_for
 from page_browser import VIEWS, Tab, launch_browser
 from playwright.sync_api import expect
@@ -233,6 +234,19 @@ def test_a_reset_says_what_runs_again(tab, player, by):
         tab.main.get_by_role("link", name="next run").click()
     tab.shows("run before the reset", "again", '["Ada",0]')
     assert player.describe().workflow_execution_info.execution.run_id != base
+
+
+def test_an_operation_is_a_step_and_its_endpoint_is_listed(tab, player):
+    caller = NexusPlayer(player.channel, player.name)
+    caller.endpoint = "payments"
+    caller.create_endpoint(description=payloads(MARKUP)["payloads"][0])
+    caller.run(caller.operation())
+    tab.open("run", id=player.name)
+    tab.shows("Shop/order", 'Waiting for a handler of Nexus endpoint "payments"')
+    caller.succeed(caller.nexus_task(), "poured")
+    tab.shows('"poured"')
+    tab.open("queues")
+    tab.shows("Nexus endpoints", "payments", MARKUP)
 
 
 @by_both

@@ -103,7 +103,7 @@ type Int = string | number | undefined;
 type Strings<Name extends string> = { [name in Name]?: string };
 type Named = Strings<"name">;
 type Paged = Strings<"nextPageToken">;
-type Execution = Strings<"workflowId" | "runId">;
+type Execution = Strings<"workflowId" | "runId" | "namespace">;
 type Payload = { metadata?: Strings<"encoding">; data?: string };
 type Payloads = { payloads?: Payload[] };
 type Memo = { fields?: Record<string, Payload> };
@@ -119,12 +119,14 @@ interface Failure extends Strings<"message" | "stackTrace"> {
 
 interface HistoryEvent extends Strings<"eventId" | "eventTime" | "eventType"> {
   userMetadata?: { summary?: Payload };
+  links?: { workflowEvent?: Execution }[];
 }
 
 /** Of all kinds of events. */
 interface Attributes
   extends Strings<"activityId" | "timerId" | "startToFireTimeout" | "signalName" | "markerName" | "identity" | "cause" | "reason">,
     Strings<"scheduledEventId" | "initiatedEventId" | "startedEventId" | "workflowTaskCompletedEventId" | "protocolInstanceId">,
+    Strings<"endpoint" | "service" | "operation">,
     Strings<"continuedExecutionRunId" | "originalExecutionRunId" | "newExecutionRunId"> {
   activityType?: Named;
   workflowType?: Named;
@@ -165,6 +167,10 @@ interface Description {
   workflowExecutionInfo?: RunInfo;
   workflowExtendedInfo?: { cancelRequested?: boolean; resetRunId?: string };
   pendingActivities?: PendingActivity[];
+}
+
+interface Endpoint extends Strings<"id"> {
+  spec?: Named & { description?: Payload; target?: { worker?: Strings<"namespace" | "taskQueue">; external?: Strings<"url"> } };
 }
 
 type Slots = { currentAvailableSlots?: number; currentUsedSlots?: number };
@@ -275,6 +281,7 @@ interface Calls {
   GetWaits: { waits?: Wait[] };
   ListQueues: { queues?: Queue[]; omittedCount?: number; learnsAboutWorkers?: boolean };
   ListWorkers: Paged & { workersInfo?: { workerHeartbeat?: WorkerReport }[] };
+  ListNexusEndpoints: Paged & { endpoints?: Endpoint[] };
   ListWorkflowExecutions: Paged & { executions?: RunInfo[] };
   CountWorkflowExecutions: { count?: string; groups?: { groupValues?: Payload[]; count?: string }[] };
   DescribeWorkflowExecution: Description;

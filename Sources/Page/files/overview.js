@@ -11,6 +11,7 @@ import { href, isDown, runHref, shared } from "./visit.js";
 /** @type {Record<string, string>} */
 const WAITS = {
   queued: "in a queue", "workflow task": "in their code", activity: "for an activity", paused: "for a paused activity",
+  operation: "for an operation",
   child: "for a child", timer: "for a timer", "delayed start": "for their start", signal: "for a signal", "workflow paused": "paused",
 };
 
@@ -23,6 +24,7 @@ export function remedies({ reason, query = "", activityType, taskQueue, cause, i
   if (reason === "WAIT_REASON_ACTIVITY_FAILS") {
     return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
   }
+  if (/OPERATION|HANDLER/.test(reason ?? "")) return h("a.button", { href: href("queues") }, "See endpoints");
   if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue &&
     h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");

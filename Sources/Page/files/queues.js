@@ -1,6 +1,7 @@
 // Task queues, also those that nobody polls, and the workers.
 import { readDeployments } from "./deployments.js";
 import { h } from "./dom.js";
+import { endpoints } from "./endpoints.js";
 import { count, int, plural, quote, words } from "./format.js";
 import { empty, heading, link, muted, name, state, table, when } from "./parts.js";
 import { href } from "./visit.js";
@@ -56,6 +57,7 @@ export function queues(visit) {
     [listed, workers] = await Promise.all([visit.call("ListQueues"), visit.call("ListWorkers", { pageSize: WORKER_COUNT_MAX })]);
     if (!only) deployments = await readDeployments(visit);
   });
+  const endpointTable = endpoints(visit);
 
   return () => {
     if (!listed) return null;
@@ -75,6 +77,7 @@ export function queues(visit) {
       reports.length > 0 && [h("h2", "Workers"), table("workers", ["Worker.main", "Queue", "Host", "SDK and build.wide",
         "Free for workflows.number", "Free for activities.number", "Heartbeat.number"], reports.map(workerRow))],
       workers.nextPageToken && h("p.muted", `These are the first ${WORKER_COUNT_MAX} workers. "temporal worker list" shows all.`),
+      !only && endpointTable(),
     ];
   };
 }

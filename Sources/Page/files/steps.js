@@ -17,6 +17,9 @@ export function attributesOf(event) {
   return {};
 }
 
+/** A Nexus operation has one payload where others have a list. @param {object | undefined} payload @returns {Payloads | undefined} */
+const asList = (payload) => payload && { payloads: [payload] };
+
 /** @param {Attributes} marker @param {number} before the time of the event before it @returns {Partial<Step>} */
 function markerStep({ markerName = "", details = {}, failure }, before) {
   const outcome = { result: details.result, failure, tone: /** @type {Tone} */ (failure ? "failed" : "done") };
@@ -53,6 +56,8 @@ function begin(type, a, before) {
     }
     case "START_CHILD_WORKFLOW_EXECUTION_INITIATED":
       return { kind: "child", tone: "open", name: a.workflowType?.name, input: a.input, queue: a.taskQueue?.name };
+    case "NEXUS_OPERATION_SCHEDULED":
+      return { kind: "operation", tone: "open", name: `${a.service}/${a.operation}`, input: asList(a.input), note: `at ${a.endpoint}` };
     case "SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
       return { kind: "sent signal", tone: "open", name: a.signalName, input: a.input, execution: a.workflowExecution };
     case "REQUEST_CANCEL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
@@ -124,6 +129,9 @@ export class History {
       const key = updateId ? `update ${updateId}` : (a.scheduledEventId ?? a.initiatedEventId ?? a.startedEventId);
       const known = this.open.get(key);
       if (known) {
+        // The answer to a cancellation does not end an operation.
+        if (type.includes("_CANCEL_REQUEST_")) continue;
+        if (known.kind === "operation") known.execution ??= event.links?.[0].workflowEvent;
         if (this.advance(known, type, a, id)) this.open.delete(key);
         continue;
       }
@@ -152,7 +160,7 @@ export class History {
     const word = type.startsWith("EXTERNAL_") ? "COMPLETED" : END.exec(type)?.[1];
     if (!word) return false;
     step.failure = a.failure ?? a.outcome?.failure;
-    step.result = a.result ?? a.outcome?.success;
+    step.result = (step.kind === "operation" ? asList(a.result) : a.result) ?? a.outcome?.success;
     step.tone = step.failure ? "failed" : ENDS[word];
     if (step.tone !== "done" && !step.failure) step.note = words(a.cause ?? word, "CAUSE");
     step.end = this.time;

@@ -21,7 +21,8 @@ export function href(view, values = {}) {
 }
 
 /** @param {Execution | undefined} execution */
-export const runHref = (execution) => href("run", { id: execution?.workflowId, run: execution?.runId });
+export const runHref = (execution) =>
+  href("run", { id: execution?.workflowId, run: execution?.runId, ...(execution?.namespace && { ns: execution.namespace }) });
 
 /** What all views share. */
 export const shared = {

@@ -100,8 +100,8 @@ def test_calls_by_name(node):
 
 
 def test_a_missing_feature_is_named(node):
-    answer = send(node, "GET", "/api/v1/nexus/endpoints")
-    assert answer.outcome == (501, 12) and "Nexus" in answer.json["message"]
+    answer = send(node, "GET", f"{NAMESPACE}/workflow-rules")
+    assert answer.outcome == (501, 12) and "workflow rules" in answer.json["message"]
 
 
 def test_no_get_changes_anything():

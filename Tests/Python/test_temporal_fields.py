@@ -218,7 +218,7 @@ TIMER = {"timer_id": "t" * 1001, "start_to_fire_timeout": {"seconds": 1}}
     ("command", "cause", "words"),
     [
         ({"start_child_workflow_execution_command_attributes": CHILD}, "FEATURE_DISABLED", "no time skipping yet"),
-        ({"schedule_nexus_operation_command_attributes": {}}, "FEATURE_DISABLED", "no Nexus yet"),
+        ({"schedule_nexus_operation_command_attributes": {"service": "s" * 1001}}, "BAD_SCHEDULE_NEXUS_OPERATION_ATTRIBUTES", "length"),
         ({"start_timer_command_attributes": TIMER}, "BAD_START_TIMER_ATTRIBUTES", "TimerId length exceeds limit."),
         ({"cancel_timer_command_attributes": {"timer_id": "\0"}}, "WORKFLOW_WORKER_UNHANDLED_FAILURE", "timer_id"),
     ],

@@ -19,6 +19,7 @@ from temporal_scenes import SCENES
 
 # Adds its scenes.
 importlib.import_module("temporal_feature_scenes")
+importlib.import_module("temporal_nexus_scenes")
 
 # Temporal's server has these features turned off by default.
 SETTINGS = ["activity.startDelayEnabled", "history.enableStandaloneActivityOperatorCommands", "frontend.WorkflowPauseEnabled"]
@@ -27,7 +28,7 @@ FEATURES = [f"--dynamic-config-value={name}=true" for name in SETTINGS]
 # The differences that are accepted, by reason: patterns for their subjects.
 EXCEPTIONS = {
     "announces a feature that we do not have": [
-        "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments", "Capabilities.nexus",
+        "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments",
         "Capabilities.poller_autoscaling", "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],
@@ -39,6 +40,9 @@ EXCEPTIONS = {
     ],
     "describes how Temporal's server stores an activity without a workflow, or the SDK of its worker": [
         "ActivityExecution*Info.state_*", "ActivityExecutionInfo.sdk_*", "SearchAttributes.indexed_fields/TemporalNamespaceDivision",
+    ],
+    "is left over from the HTTP request by which Temporal's server calls itself": [
+        "Request.header/nexus-*", "Request.header/Request-Timeout", "Request.header/user-agent", "Request.header/content-length",
     ],
     "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [

@@ -200,6 +200,7 @@ public final class Execution {
             eventType: attributes.eventType, userMetadata: userMetadata, links: links, attributes: attributes)
         // SDKs that do not know the event pass over it.
         switch event.eventType {
+        case .nexusOperationCancelRequestCompleted, .nexusOperationCancelRequestFailed: event.workerMayIgnore = true
         case .workflowExecutionOptionsUpdated, .workflowExecutionPaused, .workflowExecutionUnpaused:
             event.workerMayIgnore = true
         default: break

@@ -18,6 +18,8 @@ struct EndpointCalls {
     /// The Nexus endpoints on a page of their list.
     private static let pageByteCountMax = 2 << 20
 
+    private static let lackOfVersion = "the request must have the version of the endpoint, which begins with 1"
+
     func register(on router: Router) {
         router.serve(getEndpoint)
         router.serve(listEndpoints)
@@ -72,7 +74,8 @@ struct EndpointCalls {
     }
 
     func updateEndpoint(_ call: any ServiceCall, _ request: Temporal.UpdateNexusEndpointRequest) {
-        guard call.accept(unless: problem(id: request.id, version: request.version)) else { return }
+        guard call.accept(unless: problem(id: request.id)) else { return }
+        guard request.version > 0 else { return call.fail(.failedPrecondition, Self.lackOfVersion) }
         put(request.spec ?? .init(), id: request.id, version: request.version, call) {
             call.respond(Temporal.UpdateNexusEndpointResponse(endpoint: $0))
         }
@@ -110,7 +113,7 @@ struct EndpointCalls {
         guard groups.map(\.utf8.count) == [8, 4, 4, 4, 12], groups.joined().allSatisfy(\.isHexDigit) else {
             return "the id of a Nexus endpoint is a UUID: find it by listing the endpoints"
         }
-        return version > 0 ? nil : "the request must have the version of the endpoint, which begins with 1"
+        return version > 0 ? nil : Self.lackOfVersion
     }
 
     private func problem(in spec: Temporal.EndpointSpec) -> String? {

@@ -24,7 +24,7 @@ let imports: KeyValuePairs = [
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
     "Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages ProtoJSON Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
     "Features":
         "Storage Transport Protobuf Messages TemporalMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",

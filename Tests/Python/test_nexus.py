@@ -225,9 +225,12 @@ def test_links_survive_the_way_through_their_urls(shared):
 def test_the_failures_of_older_sdks_are_understood(p):
     p.run(p.operation(), p.operation())
     p.answer(p.nexus_task(), start_operation={"operation_error": {"operation_state": "canceled", "failure": {"message": "one"}}})
-    error = {"error_type": "INTERNAL", "failure": {"message": "two"}, "retry_behavior": 2}
+    details = b'{"applicationFailureInfo": {"type": "NoStock"}}'
+    own = {"message": "two", "metadata": {"type": "temporal.api.failure.v1.Failure"}, "details": details}
+    error = {"error_type": "INTERNAL", "failure": own, "retry_behavior": 2}
     p.call("RespondNexusTaskFailed", task_token=p.nexus_task().task_token, error=error, **p.there)
     assert [(name, event.failure.cause.message) for name, event in p.events("failed")[2:]] == [("canceled", "one"), ("failed", "two")]
+    assert p.events()[-1][1].failure.cause.cause.application_failure_info.type == "NoStock"
 
 
 # Namespaces and tokens

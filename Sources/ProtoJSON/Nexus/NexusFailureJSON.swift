@@ -28,6 +28,14 @@ package struct NexusFailureJSON {
 
     package init(message: String = "") { self.message = message }
 
+    /// - Parameter details: JSON.
+    package init(
+        message: String, stackTrace: String, metadata: [(name: String, value: String)], details: [UInt8], cause: Self?
+    ) {
+        (self.message, self.stackTrace, self.metadata, self.details) = (message, stackTrace, metadata, details)
+        causes = cause.map { [$0] } ?? []
+    }
+
     // MARK: JSON
 
     package init(json: [UInt8]) throws(JSONFailure) {

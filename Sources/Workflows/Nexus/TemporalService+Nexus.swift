@@ -1,4 +1,6 @@
+import RaftoralBase
 import RaftoralEngine
+import RaftoralProtoJSON
 import RaftoralRouter
 import RaftoralTemporalMessages
 
@@ -32,7 +34,7 @@ extension TemporalService {
     }
 
     func respondNexusTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondNexusTaskFailedRequest) {
-        let failure = request.failure.isEmpty ? request.error?.temporalFailure.encoded() : request.failure
+        let failure = request.failure.isEmpty ? request.error?.temporalFailure : request.failure
         guard let failure else { return call.fail(.invalidArgument, "the request has neither a failure nor an error") }
         guard task(request.taskToken, call) != nil else { return }
         finish(request.taskToken, with: NexusOutcome(handlerFailure: failure), call)
@@ -72,29 +74,28 @@ extension NexusOutcome {
         case .operationError(let error):
             self.init(
                 kind: error.operationState == "canceled" ? .canceled : .failed,
-                content: (error.failure ?? .init()).temporalFailure().encoded())
+                content: (error.failure ?? .init()).json().temporal())
         case nil: return nil
         }
     }
 }
 
+// Older SDKs report failures as Nexus has them over HTTP.
+
 extension Temporal.HandlerError {
-    fileprivate var temporalFailure: Temporal.Failure {
-        Temporal.Failure(
-            message: failure?.message ?? "", cause: failure?.temporalFailure().encoded() ?? [],
-            failureInfo: .nexusHandlerFailureInfo(.init(type: errorType, retryBehavior: retryBehavior)))
+    fileprivate var temporalFailure: [UInt8] {
+        (failure ?? .init()).json().temporal(
+            handlerError: errorType, isRetryable: retryBehavior == .unspecified ? nil : retryBehavior == .retryable)
     }
 }
 
 extension Temporal.NexusFailure {
-    /// Its details, which are JSON, become those of an application failure.
-    fileprivate func temporalFailure(depth: Int = 20) -> Temporal.Failure {
+    /// - Parameter depth: of the causes that are kept.
+    fileprivate func json(depth: Int = 20) -> NexusFailureJSON {
         let inner = cause.isEmpty || depth == 0 ? nil : try? Self(decoding: cause)
-        let payload = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: details)
-        let info = Temporal.ApplicationFailureInfo(
-            type: "NexusFailure", details: details.isEmpty ? [] : Temporal.Payloads(payloads: [payload]).encoded())
-        return Temporal.Failure(
-            message: message, stackTrace: stackTrace, cause: inner?.temporalFailure(depth: depth - 1).encoded() ?? [],
-            failureInfo: .applicationFailureInfo(info))
+        return NexusFailureJSON(
+            message: message, stackTrace: stackTrace,
+            metadata: metadata.ordered { $0.key < $1.key }.map { (name: $0.key, value: $0.value) }, details: details,
+            cause: inner?.json(depth: depth - 1))
     }
 }

@@ -25,7 +25,8 @@ export const setToken = (text) => sessionStorage.setItem("token", text.trim());
 /** @param {keyof Calls} method */
 export function urlOf(method) {
   const service = DIAGNOSIS.includes(method) ? "raftoral.DiagnosisService"
-    : method === "ListNexusEndpoints" ? "temporal.api.operatorservice.v1.OperatorService" : "temporal.api.workflowservice.v1.WorkflowService";
+    : method === "ListNexusEndpoints" ? "temporal.api.operatorservice.v1.OperatorService"
+      : "temporal.api.workflowservice.v1.WorkflowService";
   return new URL(`api/rpc/${service}/${method}`, location.href).href;
 }
 

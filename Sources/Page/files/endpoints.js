@@ -23,5 +23,5 @@ export function endpoints(visit) {
   });
   return () => page.endpoints && [h("h2", "Nexus endpoints"),
     table("endpoints", ["Endpoint.main", "Target.wide", "Description.wide"], page.endpoints.map(row)),
-    page.nextPageToken && h("p.muted", `"raftoral endpoint list" shows all.`)];
+    page.nextPageToken && h("p.muted", "\"raftoral endpoint list\" shows all.")];
 }

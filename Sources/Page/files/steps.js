@@ -17,7 +17,10 @@ export function attributesOf(event) {
   return {};
 }
 
-/** A Nexus operation has one payload where others have a list. @param {object | undefined} payload @returns {Payloads | undefined} */
+/**
+ * A Nexus operation has one payload where others have a list.
+ * @param {object | undefined} payload @returns {Payloads | undefined}
+ */
 const asList = (payload) => payload && { payloads: [payload] };
 
 /** @param {Attributes} marker @param {number} before the time of the event before it @returns {Partial<Step>} */

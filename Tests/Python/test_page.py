@@ -239,14 +239,14 @@ def test_a_reset_says_what_runs_again(tab, player, by):
 def test_an_operation_is_a_step_and_its_endpoint_is_listed(tab, player):
     caller = NexusPlayer(player.channel, player.name)
     caller.endpoint = "payments"
-    caller.create_endpoint(description=payloads(MARKUP)["payloads"][0])
+    caller.create_endpoint()
     caller.run(caller.operation())
     tab.open("run", id=player.name)
     tab.shows("Shop/order", 'Waiting for a handler of Nexus endpoint "payments"')
     caller.succeed(caller.nexus_task(), "poured")
     tab.shows('"poured"')
     tab.open("queues")
-    tab.shows("Nexus endpoints", "payments", MARKUP)
+    tab.shows("Nexus endpoints", "payments", f"default / {player.name}")
 
 
 @by_both

@@ -170,7 +170,7 @@ interface Description {
 }
 
 interface Endpoint extends Strings<"id"> {
-  spec?: Named & { description?: Payload; target?: { worker?: Strings<"namespace" | "taskQueue">; external?: Strings<"url"> } };
+  spec?: Named & { target?: { worker?: Strings<"namespace" | "taskQueue">; external?: Strings<"url"> } };
 }
 
 type Slots = { currentAvailableSlots?: number; currentUsedSlots?: number };

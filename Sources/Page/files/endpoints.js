@@ -1,16 +1,13 @@
 // The Nexus endpoints of the cluster, below the queues.
 import { h } from "./dom.js";
-import { payloadValue } from "./payloads.js";
 import { name, table } from "./parts.js";
 import { href } from "./visit.js";
 
 /** @param {Endpoint} endpoint */
 function row({ id: key = "", spec = {} }) {
   const { worker, external } = spec.target ?? {};
-  const description = payloadValue(spec.description);
   return { key, cells: [name(spec.name),
-    worker ? name(`${worker.namespace} / ${worker.taskQueue}`, href("workflows", { ns: worker.namespace })) : name(external?.url),
-    typeof description === "string" && name(description)] };
+    worker ? name(`${worker.namespace} / ${worker.taskQueue}`, href("workflows", { ns: worker.namespace })) : name(external?.url)] };
 }
 
 /** @param {import("./visit.js").Visit} visit @returns {() => Child} */
@@ -22,6 +19,6 @@ export function endpoints(visit) {
     page = await visit.call("ListNexusEndpoints", { namespace: undefined }).catch(() => ({}));
   });
   return () => page.endpoints && [h("h2", "Nexus endpoints"),
-    table("endpoints", ["Endpoint.main", "Target.wide", "Description.wide"], page.endpoints.map(row)),
+    table("endpoints", ["Endpoint.main", "Target.wide"], page.endpoints.map(row)),
     page.nextPageToken && h("p.muted", "\"raftoral endpoint list\" shows all.")];
 }

@@ -21,7 +21,7 @@ struct ActivityView: Encodable {
             try payloadText(payload).encode(to: encoder)
         }
 
-        fileprivate static func list(_ encoded: [UInt8]) -> [Value] {
+        static func list(_ encoded: [UInt8]) -> [Value] {
             ((try? Temporal.Payloads(decoding: encoded))?.payloads ?? []).map {
                 let encoding = String(decoding: $0.metadata["encoding"] ?? [], as: UTF8.self)
                 let isNull = encoding == "binary/null"

@@ -61,7 +61,7 @@ package struct StatusCommand: ClientCommand {
                 + facts.filter { !$0.isEmpty }.joined(separator: " · "))
         Console.show("\(indent)→ \(problem.remedy)")
         if problem.count > 1 {
-            let noun = problem.isOfActivities ? "activity" : "workflow"
+            let noun = problem.isOfActivities ? "activity" : problem.isOfOperations ? "operation" : "workflow"
             Console.show("\(indent)raftoral \(noun) list\(option) --query \(problem.query.shellQuoted)")
         }
     }
@@ -114,6 +114,7 @@ private struct StatusView: Encodable {
         var count: UInt64
         var sinceMilliseconds: Int64
         var isOfActivities: Bool
+        var isOfOperations: Bool
     }
 
     struct Node: Encodable {
@@ -150,7 +151,8 @@ private struct StatusView: Encodable {
                 query: $0.query,
                 taskQueue: $0.taskQueue, similarTaskQueue: $0.similarTaskQueue, activityType: $0.activityType,
                 cause: $0.cause, workflowID: $0.workflowID, workflowTypes: $0.workflowTypes, count: $0.count,
-                sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities)
+                sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities,
+                isOfOperations: $0.isOfOperations)
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

@@ -146,6 +146,10 @@ extension ExecutionMachine {
             let run = try running(
                 terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
             return update(run, &change) { $0.terminate(terminate.request, &$1) }
+        case .startStandaloneOperation(let start): return try apply(start, &change)
+        case .cancelStandaloneOperation(let cancel): return try apply(cancel.request, &change)
+        case .terminateStandaloneOperation(let end): return try apply(end.request, &change)
+        case .deleteStandaloneOperation(let deletion): return try apply(deletion.request, &change)
         case .pause(let pause):
             return try update(running(pause.request.run), &change) { run, change throws(ExecutionRejection) in
                 try run.pause(pause.request, &change)

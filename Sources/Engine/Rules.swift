@@ -75,7 +75,7 @@ public struct Rules: Equatable, Sendable {
             start.request.links = []
             start.request.onConflictOptions = nil
             start.signal?.links = []
-            start.update?.request?.links = []
+            start.update?.request?.dropNewFields()
             return .start(start)
         case .signal(var signal):
             signal.request.links = []
@@ -87,12 +87,18 @@ public struct Rules: Equatable, Sendable {
             terminate.request.links = []
             return .terminate(terminate)
         case .update(var update):
-            update.request.request?.links = []
+            update.request.request?.dropNewFields()
             return .update(update)
         case .startActivity(var start):
             start.taskQueue = ""
             return .startActivity(start)
         default: return command
         }
+    }
+}
+
+extension Temporal.Request {
+    fileprivate mutating func dropNewFields() {
+        (links, completionCallbacks, propagatedNexusSerializationContext) = ([], [], [])
     }
 }

@@ -47,6 +47,7 @@ package final class Workflows: GroupService {
     /// Serves both APIs.
     package func register(on router: Router) {
         self.router = router
+        nexus.systemCalls.router = router
         router.serve { [self] (call, request: GetPollersRequest) in
             let name = request.detailedNamespace
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))

@@ -20,9 +20,11 @@ from temporal_scenes import SCENES
 # Adds its scenes.
 importlib.import_module("temporal_feature_scenes")
 importlib.import_module("temporal_nexus_scenes")
+importlib.import_module("temporal_operation_scenes")
 
 # Temporal's server has these features turned off by default.
 SETTINGS = ["activity.startDelayEnabled", "history.enableStandaloneActivityOperatorCommands", "frontend.WorkflowPauseEnabled"]
+SETTINGS += ["history.enableChasm", "history.enableTransitionHistory", "nexusoperation.enableStandalone"]
 FEATURES = [f"--dynamic-config-value={name}=true" for name in SETTINGS]
 
 # The differences that are accepted, by reason: patterns for their subjects.
@@ -44,6 +46,7 @@ EXCEPTIONS = {
     "is left over from the HTTP request by which Temporal's server calls itself": [
         "Request.header/nexus-*", "Request.header/Request-Timeout", "Request.header/user-agent", "Request.header/content-length",
     ],
+    "describes how Temporal's server stores a Nexus operation without a workflow": ["NexusOperationExecution*Info.state_size_bytes"],
     "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [
         "ListSearchAttributesResponse.system_attributes/*", "GetSearchAttributesResponse.keys/*",

@@ -218,6 +218,7 @@ interface Problem
     Strings<"cause" | "buildId"> {
   workflowTypes?: string[];
   isOfActivities?: boolean;
+  isOfOperations?: boolean;
   attempt?: number;
 }
 
@@ -247,6 +248,7 @@ interface Overview
   omittedProblemCount?: number;
   runningActivityCount?: string;
   stuckActivityCount?: string;
+  stuckOperationCount?: string;
   waiting?: Strings<"reason" | "count" | "query">[];
   types?: TypeReport[];
   omittedTypeCount?: number;

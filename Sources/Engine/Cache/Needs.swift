@@ -54,6 +54,14 @@ enum Target {
         case .cancel(let cancel):
             self.init(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
         case .terminate(let end): self.init(end.request.workflowExecution, orNewestOf: end.request.firstExecutionRunID)
+        case .startStandaloneOperation(let start):
+            self = .standalone(.operation, id: start.request.operationID, runID: "")
+        case .cancelStandaloneOperation(let cancel):
+            self = .standalone(.operation, id: cancel.request.operationID, runID: cancel.request.runID)
+        case .terminateStandaloneOperation(let end):
+            self = .standalone(.operation, id: end.request.operationID, runID: end.request.runID)
+        case .deleteStandaloneOperation(let deletion):
+            self = .standalone(.operation, id: deletion.request.operationID, runID: deletion.request.runID)
         case .pause(let pause): self.init(pause.request.run)
         case .unpause(let unpause): self.init(unpause.request.run)
         case .update(let update): self.init(update.request.workflowExecution)

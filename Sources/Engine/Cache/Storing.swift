@@ -194,6 +194,7 @@ extension Execution {
     /// The old events that entries and the answers to workers read. They stay in memory as long as the run does.
     package var neededEventIDs: [Int64] {
         var ids = [1, history.count]
+        if !state.callbacks.isEmpty { ids += undeliveredEventIDs }
         guard isRunning else { return ids }
         ids.append(min(state.previousStartedEventID + 1, history.count))
         ids += activities.map(\.scheduledEventID)

@@ -11,14 +11,15 @@ extension Execution {
 
     var callbackByteCount: Int { state.callbacks.reduce(0) { $0 + Int($1.byteCount) } }
 
-    func requireRoom(for callbacks: [Temporal.Callback]) throws(ExecutionRejection) {
+    func requireRoom(for added: [Temporal.Callback]) throws(ExecutionRejection) {
+        let callbacks = added + unacceptedCallbacks
         guard
             state.callbacks.count + callbacks.count > Self.callbackCountMax
                 || callbackByteCount + callbacks.byteCount > Self.callbackByteCountMax
         else { return }
         throw .precondition(
             "cannot attach more than \(Self.callbackCountMax) callbacks of \(Self.callbackByteCountMax) bytes together to "
-                + "workflow '\(request.workflowID)': start another workflow")
+                + "\(kind.noun) '\(request.workflowID)': start another one")
     }
 
     func register(_ callbacks: [Temporal.Callback], requestID: String, isAttached: Bool, _ change: borrowing Change) {
@@ -34,7 +35,7 @@ extension Execution {
 
     /// For the run that takes the place of this one.
     var inheritedCallbacks: [PendingCallback] {
-        state.callbacks.map { callback in
+        state.callbacks.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
             var callback = callback
             (callback.state, callback.attempts) = (.standby, NexusAttempts())
             return callback
@@ -63,15 +64,20 @@ extension Execution {
             ))
     }
 
-    /// Precondition: the run has ended.
+    /// Precondition: the callback is triggered.
     package func outcome(for callback: PendingCallback) -> NexusOutcome {
+        guard callback.updateID.isEmpty else { return updateOutcome(for: callback) }
         var outcome = NexusOutcome(end: history.event(history.count)?.attributes)
         let reference: Temporal.Link.WorkflowEvent.Reference =
             state.attachedRequests.contains { $0.requestID.isExactly(callback.requestID) }
             ? .requestIDRef(.init(requestID: callback.requestID, eventType: .workflowExecutionOptionsUpdated))
             : .eventRef(.init(eventID: 1, eventType: .workflowExecutionStarted))
-        outcome.token = callback.callback.nexus?.header[NexusEndpoints.operationTokenHeader] ?? ""
-        (outcome.links, outcome.startedMilliseconds) = ([link(reference).encoded()], state.startedMilliseconds)
+        outcome.token = callback.operationToken
+        let origin: Temporal.Link =
+            kind == .activity
+            ? .init(variant: .activity(.init(namespace: namespace, activityID: request.workflowID, runID: state.runID)))
+            : link(reference)
+        (outcome.links, outcome.startedMilliseconds) = ([origin.encoded()], state.startedMilliseconds)
         return outcome
     }
 
@@ -99,6 +105,8 @@ extension ExecutionMachine {
 }
 
 extension PendingCallback {
+    var operationToken: String { callback.nexus?.header[NexusEndpoints.operationTokenHeader] ?? "" }
+
     fileprivate mutating func end(problem: String?, at now: Int64) {
         state = problem == nil ? .succeeded : .failed
         attempts.end(failure: problem.map { Temporal.Failure.ofServer($0).encoded() }, at: now)
@@ -127,10 +135,14 @@ extension Validation {
     static let callbackHeaderByteCountMax = 16 << 10
 
     static func callbacks(of start: Temporal.StartWorkflowExecutionRequest) -> String? {
-        if let options = start.onConflictOptions, options.attachCompletionCallbacks, !options.attachRequestID {
+        callbacks(start.completionCallbacks, start.onConflictOptions)
+    }
+
+    static func callbacks(_ asked: [Temporal.Callback], _ options: Temporal.OnConflictOptions?) -> String? {
+        if let options, options.attachCompletionCallbacks, !options.attachRequestID {
             return "attach_completion_callbacks requires attach_request_id, so that a repeated start attaches nothing"
         }
-        return callbacks(start.completionCallbacks)
+        return callbacks(asked)
     }
 
     package static func callbacks(_ callbacks: [Temporal.Callback]) -> String? {

@@ -14,10 +14,11 @@ extension Execution {
         for command in commands {
             switch command.attributes {
             case .scheduleNexusOperationCommandAttributes(let asked):
-                if let reason = Validation.operation(asked) {
+                let isSystem = asked.endpoint == SystemEndpoint.name
+                if let reason = Validation.operation(asked) ?? (isSystem ? SystemEndpoint.problem(in: asked) : nil) {
                     return CommandProblem(cause: .badScheduleNexusOperationAttributes, reason: reason)
                 }
-                guard change.endpoints?[name: asked.endpoint] != nil else {
+                guard isSystem || change.endpoints?[name: asked.endpoint] != nil else {
                     return CommandProblem(
                         cause: .badScheduleNexusOperationAttributes, reason: "endpoint \"\(asked.endpoint)\" not found")
                 }
@@ -47,7 +48,7 @@ extension Execution {
 
     func schedule(
         _ asked: Temporal.ScheduleNexusOperationCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
-        _ change: borrowing Change
+        links: [[UInt8]] = [], _ change: borrowing Change
     ) {
         let runTimeout = shorter(request.workflowRunTimeout.milliseconds, request.workflowExecutionTimeout.milliseconds)
         let whole = shorter(asked.scheduleToCloseTimeout.milliseconds, runTimeout)
@@ -62,7 +63,8 @@ extension Execution {
             endpointID: change.endpoints?[name: asked.endpoint]?.id ?? "",
             scheduleToStartTimeout: part(asked.scheduleToStartTimeout),
             startToCloseTimeout: part(asked.startToCloseTimeout))
-        let eventID = append(.nexusOperationScheduledEventAttributes(scheduled), change, userMetadata: metadata)
+        let eventID = append(
+            .nexusOperationScheduledEventAttributes(scheduled), change, userMetadata: metadata, links: links)
         scheduled.input = []
         state.operations.append(PendingOperation(scheduled, eventID: eventID, at: change.now))
     }
@@ -106,6 +108,7 @@ extension Execution {
     }
 
     private func record(_ steps: [OperationStep], of operation: PendingOperation, _ change: inout Change) {
+        if kind == .operation { return recordStandalone(steps, of: operation, change) }
         for (position, step) in steps.enumerated() where isRunning {
             var (links, time): ([[UInt8]], Temporal.Timestamp?) = ([], nil)
             switch step {
@@ -125,13 +128,22 @@ extension Execution {
     // MARK: - For the leader
 
     package func reference(to operation: PendingOperation) -> OperationReference {
-        OperationReference(
+        if kind == .operation {
+            return OperationReference(
+                namespace: state.namespace, run: id.index, requestID: operation.scheduled.requestID)
+        }
+        return OperationReference(
             namespace: state.namespace, workflowID: request.workflowID, requestID: operation.scheduled.requestID)
     }
 
     /// What the handler's history says of its caller.
     package func link(to operation: PendingOperation) -> Temporal.Link {
-        link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
+        if kind == .operation {
+            return .init(
+                variant: .nexusOperation(
+                    .init(namespace: namespace, operationID: request.workflowID, runID: state.runID)))
+        }
+        return link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
     }
 
     func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {

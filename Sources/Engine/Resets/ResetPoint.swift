@@ -79,10 +79,18 @@ extension ExecutionState {
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted):
             let request = try? Temporal.Request(decoding: admitted.request)
             updates.append(
-                WorkflowUpdate(updateID: request?.meta?.updateID ?? "", request: request, admittedEventID: id))
+                WorkflowUpdate(
+                    updateID: request?.meta?.updateID ?? "", request: request, admittedEventID: id,
+                    nexusContext: request?.propagatedNexusSerializationContext ?? []))
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
+            let request =
+                updates.last { $0.updateID == accepted.protocolInstanceID }?.request
+                ?? (try? Temporal.Request(decoding: accepted.acceptedRequest))
             updates.removeAll { $0.updateID == accepted.protocolInstanceID }
-            updates.append(WorkflowUpdate(updateID: accepted.protocolInstanceID, acceptedEventID: id))
+            updates.append(
+                WorkflowUpdate(
+                    updateID: accepted.protocolInstanceID, acceptedEventID: id,
+                    nexusContext: request?.propagatedNexusSerializationContext ?? []))
         case .workflowExecutionUpdateCompletedEventAttributes(let end):
             for place in updates.indices where updates[place].acceptedEventID == end.acceptedEventID {
                 updates[place].completedEventID = id

@@ -321,7 +321,10 @@ extension Execution {
         else { return }
         let eventID = append(
             .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
-        state.updates.append(WorkflowUpdate(updateID: updateID, request: request, admittedEventID: eventID))
+        state.updates.append(
+            WorkflowUpdate(
+                updateID: updateID, request: request, admittedEventID: eventID,
+                nexusContext: request.propagatedNexusSerializationContext))
     }
 }
 

@@ -220,7 +220,10 @@ public final class Execution {
     ) {
         append(attributes, change, links: links)
         notifyParentAndChildren(attributes)
-        if !state.callbacks.isEmpty, successor == nil { triggerCallbacks(change) }
+        if !state.callbacks.isEmpty {
+            triggerCallbacks(of: nil, change)
+            if successor == nil { triggerCallbacks(change) }
+        }
         state.operations = []
         endWait()
         state.status = status
@@ -244,7 +247,9 @@ public final class Execution {
         state.children = []
         state.bufferedEvents = []
         bufferedByteCount = 0
-        for place in state.updates.indices { state.updates[place].request = nil }
+        for place in state.updates.indices {
+            (state.updates[place].request, state.updates[place].attachedRequests) = (nil, [])
+        }
         keepSignalIDs(last: recentSignalCount(change))
         state.expiresMilliseconds = 0
     }
@@ -322,7 +327,7 @@ public final class Execution {
         var count = 600 + history.byteCount + 8 * Int(history.count) + requestByteCount + openByteCount
         count += state.bufferedEvents.count * 100 + bufferedByteCount
         count += state.signalRequestIDs.count * 60 + state.children.count * 200
-        for place in state.updates.indices { count += 100 + (state.updates[place].request?.input.count ?? 0) }
+        for place in state.updates.indices { count += state.updates[place].byteCount }
         // Only entries of level 7 add to these.
         if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
         count += state.attachedRequests.count * 100 + state.resetPoints.count * 200 + state.pauses.count * 300
@@ -331,6 +336,7 @@ public final class Execution {
         for callback in state.callbacks { count += 500 + Int(callback.byteCount) }
         for activity in state.abandonedActivities { count += activity.byteCount }
         if kind == .activity { count += standaloneActivity.byteCount }
+        if kind == .operation { count += standaloneOperation.byteCount }
         byteCount = count
     }
 }

@@ -25,9 +25,12 @@ extension ExecutionMachine {
                 taskQueue: .init(name: request.taskQueue?.name ?? ""), requestID: request.requestID,
                 searchAttributes: attributes),
             status: .running, startedMilliseconds: change.now, executionMilliseconds: change.now + delay)
-        state.standalone = .activity(StandaloneActivity(firstDelayMilliseconds: delay))
+        state.standalone = .activity(
+            StandaloneActivity(firstDelayMilliseconds: delay, nexusContext: request.propagatedNexusSerializationContext)
+        )
         return update(insert(state, change), &change) { run, change in
             run.schedule(request, &change)
+            run.register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)
             return .started(run.id.index, runID: start.runID, isNew: true)
         }
     }
@@ -45,8 +48,8 @@ extension ExecutionMachine {
             throw .standaloneExists(.activity, runID: last.state.runID, startRequestID: last.request.requestID)
         }
         guard let options = request.onConflictOptions else { return true }
-        try update(last, &change) { run, _ throws(ExecutionRejection) in
-            try run.attach(request, options)
+        try update(last, &change) { run, change throws(ExecutionRejection) in
+            try run.attach(request, options, change)
             return .done
         }
         return true
@@ -79,8 +82,11 @@ extension Execution {
     }
 
     fileprivate func attach(
-        _ start: Temporal.StartActivityExecutionRequest, _ options: Temporal.OnConflictOptions
+        _ start: Temporal.StartActivityExecutionRequest, _ options: Temporal.OnConflictOptions,
+        _ change: borrowing Change
     ) throws(ExecutionRejection) {
+        let callbacks = options.attachCompletionCallbacks ? start.completionCallbacks : []
+        try requireRoom(for: callbacks)
         let known = standaloneActivity.attachedLinks
         let links = options.attachLinks ? start.links.filter { !known.contains($0) } : []
         guard known.count + links.count <= Self.attachedLinkCountMax,
@@ -92,6 +98,7 @@ extension Execution {
         }
         if options.attachRequestID { state.attachedRequests.append(AttachedRequest(requestID: start.requestID)) }
         standaloneActivity.attachedLinks += links
+        register(callbacks, requestID: start.requestID, isAttached: true, change)
     }
 }
 
@@ -126,7 +133,8 @@ extension Validation {
         }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
-        return priority(start.priority) ?? payload(start.input.count)
+        return priority(start.priority) ?? payload(start.input.count) ?? callbacks(
+            start.completionCallbacks, start.onConflictOptions)
             ?? event(start.input.count + start.header.count + start.userMetadata.count)
     }
 }

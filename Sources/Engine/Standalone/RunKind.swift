@@ -5,12 +5,15 @@ public enum RunKind: UInt32, CaseIterable, Sendable {
     case workflow
     /// An activity without a workflow.
     case activity
+    /// A Nexus operation without a workflow.
+    case operation
 
     /// For messages.
     package var noun: String {
         switch self {
         case .workflow: "workflow"
         case .activity: "activity"
+        case .operation: "operation"
         }
     }
 
@@ -38,6 +41,7 @@ extension ExecutionState {
         switch standalone {
         case nil: .workflow
         case .activity: .activity
+        case .operation: .operation
         }
     }
 

@@ -104,7 +104,9 @@ extension Execution {
 
 extension StandaloneActivity {
     var byteCount: Int {
-        attachedLinks.reduce(200 + controlRequestID.utf8.count + (cancellation?.reason.utf8.count ?? 0)) {
+        attachedLinks.reduce(
+            200 + nexusContext.count + controlRequestID.utf8.count + (cancellation?.reason.utf8.count ?? 0)
+        ) {
             $0 + $1.count
         }
     }

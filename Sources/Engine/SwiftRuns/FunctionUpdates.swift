@@ -13,6 +13,7 @@ extension Execution {
             throw .invalid("the workflow's history has \(history.byteCount) bytes, and no space for the update")
         }
         let place = state.updates.count - 1
+        registerCallbacks(ofUpdateAt: place, change)
         state.updates[place].request = nil
         state.updates[place].acceptedEventID = history.nextEventID
         record(
@@ -39,6 +40,7 @@ extension Execution {
                     meta: .init(updateID: updateID, identity: "raftoral"),
                     outcome: Temporal.Outcome(value: outcome).encoded(),
                     acceptedEventID: state.updates[place].acceptedEventID)), change)
+        triggerCallbacks(of: state.updates[place], change)
     }
 }
 

@@ -16,6 +16,7 @@ extension Execution {
         let request = asked.request ?? Temporal.Request()
         let updateID = request.meta?.updateID ?? ""
         if let place = place(ofUpdate: updateID, change.rules), isRunning || state.updates[place].acceptedEventID > 0 {
+            if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: place, change) }
             return
         }
         guard isRunning else { throw .notFound("workflow execution already completed") }
@@ -35,11 +36,15 @@ extension Execution {
             throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
         }
         // The waiting updates travel with the first event, at least.
-        let waiting = request.input.count + waitingUpdateByteCount
+        let waiting = request.byteCount + waitingUpdateByteCount
         guard isFunction || waiting + history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax else {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
-        state.updates.append(WorkflowUpdate(updateID: updateID, admittedIndex: change.index, request: request))
+        if !request.completionCallbacks.isEmpty { try requireRoom(for: request.completionCallbacks) }
+        state.updates.append(
+            WorkflowUpdate(
+                updateID: updateID, admittedIndex: change.index, request: request,
+                nexusContext: request.propagatedNexusSerializationContext))
         if isFunction || !change.rules.discardsTasksSafely { endBackoff(change) }
         if isFunction { return try accept(request, updateID, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
@@ -67,7 +72,7 @@ extension Execution {
     /// Some have not been accepted yet.
     var hasWaitingUpdates: Bool { state.updates.contains { $0.request != nil } }
 
-    var waitingUpdateByteCount: Int { state.updates.reduce(0) { $0 + ($1.request?.input.count ?? 0) } }
+    var waitingUpdateByteCount: Int { state.updates.reduce(0) { $0 + ($1.request?.byteCount ?? 0) } }
 
     /// The task has failed in a way that may pass. True: that has happened so often that its updates may be the cause.
     ///
@@ -164,7 +169,8 @@ extension Execution {
                 acceptedRequestSequencingEventID: acceptance.acceptedRequestSequencingEventID,
                 acceptedRequest: asked?.encoded() ?? [])
             state.updates[place].acceptedEventID = append(
-                .workflowExecutionUpdateAcceptedEventAttributes(accepted), change)
+                .workflowExecutionUpdateAcceptedEventAttributes(accepted), change, links: asked?.links ?? [])
+            registerCallbacks(ofUpdateAt: place, change)
             state.updates[place].request = nil
         case .response(let response):
             state.updates[place].completedEventID = append(
@@ -172,12 +178,15 @@ extension Execution {
                     Temporal.WorkflowExecutionUpdateCompletedEventAttributes(
                         meta: response.meta, outcome: response.outcome,
                         acceptedEventID: state.updates[place].acceptedEventID)), change)
+            triggerCallbacks(of: state.updates[place], change)
         case .rejection(let rejection): reject(place, rejection.failure, &change)
         }
     }
 
     private func reject(_ place: Int, _ failure: [UInt8], _ change: inout Change) {
         let update = state.updates.remove(at: place)
+        // It has callbacks if it was accepted before a reset.
+        triggerCallbacks(of: update, change)
         change.effects.append(.updateRejected(id.index, updateID: update.updateID, failure: failure))
     }
 
@@ -230,12 +239,33 @@ extension Execution {
         }
         if isRunning { return update.acceptedEventID > 0 ? .accepted : .admitted }
         guard update.acceptedEventID > 0 else { return .unseen }
-        let failure = Temporal.Failure(
+        return .completed(Temporal.Outcome(value: .failure(Temporal.Failure.ofAbandonedUpdate.encoded())).encoded())
+    }
+
+    /// Names the Nexus operation that has asked for the update, so that SDKs can decode its outcome.
+    package func nexusContext(ofUpdate updateID: String, _ rules: Rules) -> [UInt8] {
+        place(ofUpdate: updateID, rules).map { state.updates[$0].nexusContext } ?? []
+    }
+}
+
+extension Temporal.Failure {
+    /// The run has ended after it has accepted the update.
+    static var ofAbandonedUpdate: Self {
+        Self(
             message: "Workflow Update failed because the Workflow completed before the Update completed.",
             source: "Server",
             failureInfo: .applicationFailureInfo(
                 Temporal.ApplicationFailureInfo(type: "AcceptedUpdateCompletedWorkflow", nonRetryable: true)))
-        return .completed(Temporal.Outcome(value: .failure(failure.encoded())).encoded())
+    }
+}
+
+extension Temporal.Request {
+    fileprivate var byteCount: Int { input.count + completionCallbacks.byteCount }
+}
+
+extension WorkflowUpdate {
+    var byteCount: Int {
+        attachedRequests.reduce(100 + (request?.byteCount ?? 0) + nexusContext.count) { $0 + 100 + $1.byteCount }
     }
 }
 

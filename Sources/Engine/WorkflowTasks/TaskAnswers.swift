@@ -118,7 +118,8 @@ extension Execution {
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
             heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
             priority: Temporal.Priority.merge(activity.attributes.priority, into: request.priority),
-            activityRunID: kind == .workflow ? "" : state.runID)
+            activityRunID: kind == .workflow ? "" : state.runID,
+            propagatedNexusSerializationContext: kind == .workflow ? [] : standaloneActivity.nexusContext)
     }
 }
 

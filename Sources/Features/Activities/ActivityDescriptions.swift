@@ -50,6 +50,16 @@ extension Execution {
             if hasAttemptFailed, case .failure(let failure) = outcome?.value { info.lastFailure = failure }
         }
         response.info = info
+        response.callbacks = state.callbacks.map { callback in
+            let info = callback.info
+            return .init(
+                trigger: .init(variant: .activityClosed(.init())),
+                info: .init(
+                    callback: info.callback, registrationTime: info.registrationTime, state: info.state,
+                    attempt: info.attempt,
+                    lastAttemptCompleteTime: info.lastAttemptCompleteTime, lastAttemptFailure: info.lastAttemptFailure,
+                    nextAttemptScheduleTime: info.nextAttemptScheduleTime, requestID: info.requestID))
+        }
         if asked.includeInput { response.input = scheduled.input }
         if asked.includeOutcome { response.outcome = outcome }
         return response
@@ -80,7 +90,7 @@ extension Execution {
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
             startDelay: .init(limit: state.executionMilliseconds - state.startedMilliseconds),
-            executionTime: listed.executionTime)
+            executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext)
     }
 
     /// Nil for 0, which stands for never.

@@ -30,11 +30,14 @@ private struct ActivityCalls {
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartActivityExecutionRequest) {
-        guard call.accept(unless: Validation.start(asked)) else { return }
+        guard call.accept(unless: Validation.start(asked) ?? workflows.problem(in: asked.completionCallbacks)) else {
+            return
+        }
         let (namespace, id) = (asked.namespaceName, asked.activityID)
         var request = asked
         request.namespace = ""
         if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }
+        request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
         request.shortenDurations()
         let start = ExecutionCommand.StartStandaloneActivity(runID: workflows.node.makeRunID(), request: request)
         workflows.execute(.startStandaloneActivity(start), in: namespace, for: call) { result in
@@ -50,7 +53,9 @@ private struct ActivityCalls {
     private func poll(_ call: any ServiceCall, _ request: Temporal.PollActivityExecutionRequest) {
         let name = StandaloneName(.activity, id: request.activityID, runID: request.runID, in: request.namespaceName)
         workflows.awaitEnd(of: name, for: call) {
-            Temporal.PollActivityExecutionResponse(runID: $0.state.runID, outcome: $0.activityOutcome)
+            Temporal.PollActivityExecutionResponse(
+                runID: $0.state.runID, outcome: $0.activityOutcome,
+                propagatedNexusSerializationContext: $0.standaloneActivity.nexusContext)
         }
     }
 

@@ -22,7 +22,9 @@ struct Explanation {
     init(_ group: WaitGroup, _ reason: WaitReason, _ wait: Wait?, _ survey: WaitSurvey) {
         (self.group, self.reason, self.wait) = (group, reason, wait)
         let (queue, pollers) = (QueueName(group), survey.pollers)
-        isPolled = pollers[queue] != nil || !pollers.isComplete || group.queue == Execution.functionQueue
+        isPolled =
+            pollers[queue] != nil || !pollers.isComplete || group.queue == Execution.functionQueue
+            || group.section.kind == .operation
         isPolledOtherwise =
             pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
         isBusy = survey.busyQueues.contains(queue)

@@ -27,6 +27,8 @@ extension WaitSurvey {
         let ofActivities = entries.filter { $0.group.section.kind == .activity }
         overview.stuckCount = Self.count(ofWorkflows.filter(\.reason.isStuck))
         overview.stuckActivityCount = Self.count(ofActivities.filter(\.reason.isStuck))
+        let ofOperations = entries.filter { $0.group.section.kind == .operation }
+        overview.stuckOperationCount = Self.count(ofOperations.filter(\.reason.isStuck))
         overview.waiting = WaitReason.all.filter { !$0.isStuck }.map { reason in
             WaitCount(
                 reason: reason, count: Self.count(ofWorkflows.filter { $0.reason == reason }),
@@ -37,9 +39,12 @@ extension WaitSurvey {
         overview.omittedTypeCount = UInt32(types.count - overview.types.count)
         for namespace in names.keys {
             let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
-            overview.runningCount += UInt64(clamping: try database.number(sql, .integer(Int64(namespace))))
-            let section = RunKind.activity.section(of: namespace)
-            overview.runningActivityCount += UInt64(clamping: try database.number(sql, .integer(Int64(section))))
+            func running(_ kind: RunKind) throws(StorageError) -> UInt64 {
+                UInt64(clamping: try database.number(sql, .integer(Int64(kind.section(of: namespace)))))
+            }
+            overview.runningCount += try running(.workflow)
+            overview.runningActivityCount += try running(.activity)
+            overview.runningOperationCount += try running(.operation)
         }
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
@@ -52,20 +57,24 @@ extension WaitSurvey {
     }
 
     private static func verdict(_ overview: GetOverviewResponse, problemCount: Int) -> String {
-        func subject(_ workflows: UInt64, _ activities: UInt64) -> String {
-            let parts = [(workflows, "workflow", "workflows"), (activities, "activity", "activities")].filter {
+        func subject(_ workflows: UInt64, _ activities: UInt64, _ operations: UInt64) -> String {
+            let parts = [
+                (workflows, "workflow", "workflows"), (activities, "activity", "activities"),
+                (operations, "operation", "operations"),
+            ].filter {
                 $0.0 > 0
             }
             let names = parts.map { "\($0.0) \($0.0 == 1 ? $0.1 : $0.2)" }.joined(separator: " and ")
-            return names + (workflows &+ activities == 1 ? " is" : " are")
+            return names + (workflows &+ activities &+ operations == 1 ? " is" : " are")
         }
         guard problemCount == 0 else {
-            return subject(overview.stuckCount, overview.stuckActivityCount)
+            return subject(overview.stuckCount, overview.stuckActivityCount, overview.stuckOperationCount)
                 + " stuck\(problemCount == 1 ? "" : ", for \(problemCount) reasons")."
         }
-        return overview.runningCount == 0 && overview.runningActivityCount == 0
+        return overview.runningCount == 0 && overview.runningActivityCount == 0 && overview.runningOperationCount == 0
             ? "No workflow is running."
-            : "\(subject(overview.runningCount, overview.runningActivityCount)) running, and none is stuck."
+            : subject(overview.runningCount, overview.runningActivityCount, overview.runningOperationCount)
+                + " running, and none is stuck."
     }
 
     /// The largest first; each with its oldest group first.
@@ -100,10 +109,11 @@ extension WaitSurvey {
             sinceMilliseconds: entries[0].oldest?.sinceMilliseconds ?? 0, query: Explanation.query(group, reason),
             workflowTypes: Set(entries.map { UTF8Key($0.group.type) }).ordered().prefix(Self.namedTypeCountMax).map(
                 \.text),
-            taskQueue: group.queue, similarTaskQueue: explanation.similarQueue ?? "",
+            taskQueue: group.section.kind == .operation ? "" : group.queue,
+            similarTaskQueue: explanation.similarQueue ?? "",
             activityType: QueueName(group).isForActivities ? wait?.name ?? "" : "", cause: group.cause,
             failureMessage: wait?.message ?? "", attempt: wait?.attempt ?? 0, buildID: wait?.buildID ?? "",
-            isOfActivities: group.section.kind == .activity,
+            isOfOperations: group.section.kind == .operation, isOfActivities: group.section.kind == .activity,
             workflowID: run?.request.workflowID ?? "", runID: run?.state.runID ?? "")
     }
 

@@ -59,14 +59,14 @@ final class ProblemWatch: GroupService {
     private func log(_ overview: GetOverviewResponse, _ node: NodeContext) {
         // Each failed attempt of a callback has a line of its own.
         let problems = overview.problems.filter { $0.reason != .callbackFails }
-        let keys = problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.isOfActivities)") }
+        let keys = problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.messages.begin)") }
         // A problem may only have become smaller than the ones that are listed.
         if overview.omittedProblemCount == 0 {
             for key in logged.keys.ordered().filter({ !keys.contains($0) }).prefix(Self.lineCountMax) {
                 guard let problem = logged.removeValue(forKey: key) else { continue }
                 node.log(
                     .warning,
-                    problem.isOfActivities ? "activities are no longer stuck" : "workflows are no longer stuck",
+                    problem.messages.end,
                     [
                         "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
                         "query": "\(problem.query)",
@@ -77,7 +77,7 @@ final class ProblemWatch: GroupService {
         for (key, problem) in new.prefix(Self.lineCountMax) where logged.count < 10 * WaitSurvey.problemCountMax {
             logged[key] = problem
             node.log(
-                .warning, problem.isOfActivities ? "activities are stuck" : "workflows are stuck",
+                .warning, problem.messages.begin,
                 [
                     "namespace": "\(problem.namespace)", "reason": "\(problem.reason.name)",
                     "count": "\(problem.count)",
@@ -94,5 +94,13 @@ final class ProblemWatch: GroupService {
         exposition.gauge(
             "raftoral_failing_callbacks", "Callbacks to URLs that keep failing. Only the leader counts them.",
             workflows.group.isLeader ? failingCallbackCount : 0)
+    }
+}
+
+extension WorkflowProblem {
+    fileprivate var messages: (begin: StaticString, end: StaticString) {
+        if isOfActivities { return ("activities are stuck", "activities are no longer stuck") }
+        if isOfOperations { return ("operations are stuck", "operations are no longer stuck") }
+        return ("workflows are stuck", "workflows are no longer stuck")
     }
 }

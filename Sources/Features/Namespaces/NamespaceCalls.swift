@@ -90,6 +90,8 @@ struct NamespaceCalls {
                     workflowPause: workflows.engine.rules.level >= Version.rulesLevel,
                     standaloneActivities: workflows.engine.rules.readsStore,
                     workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel,
+                    standaloneNexusOperation: workflows.engine.rules.hasNexus,
+                    workflowUpdateCallbacks: workflows.engine.rules.hasNexus,
                     standaloneActivityStartDelay: workflows.engine.rules.readsStore,
                     standaloneActivityBatchOperations: workflows.engine.rules.readsStore,
                     standaloneActivityOperatorCommands: workflows.engine.rules.readsStore),

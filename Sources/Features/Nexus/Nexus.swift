@@ -30,6 +30,7 @@ package final class Nexus: Feature {
 
     package static func start(in workflows: Workflows, _ router: Router) {
         EndpointCalls(workflows: workflows).register(on: router)
+        OperationCalls(workflows: workflows).register(on: router)
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {

@@ -36,6 +36,7 @@ extension RunKind {
         switch self {
         case .workflow: [:]
         case .activity: ["ActivityId": .workflowID, "ActivityType": .type]
+        case .operation: ["OperationId": .workflowID, "Operation": .type, "Endpoint": .queue, "Service": .rootID]
         }
     }
 }

@@ -1093,7 +1093,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[21] =
 {
   {
     "health",
@@ -1323,6 +1323,30 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "running_operation_count",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, running_operation_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stuck_operation_count",
+    96,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, stuck_operation_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
@@ -1337,20 +1361,23 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   15,   /* field[15] = role */
   16,   /* field[16] = running_activity_count */
   8,   /* field[8] = running_count */
+  19,   /* field[19] = running_operation_count */
   12,   /* field[12] = state_milliseconds */
   17,   /* field[17] = stuck_activity_count */
   9,   /* field[9] = stuck_count */
+  20,   /* field[20] = stuck_operation_count */
   10,   /* field[10] = stuck_query */
   6,   /* field[6] = types */
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 70, 16 },
   { 90, 18 },
-  { 0, 19 }
+  { 95, 19 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -1360,14 +1387,14 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  19,
+  21,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  3,  raftoral__get_overview_response__number_ranges,
+  4,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[19] =
 {
   {
     "reason",
@@ -1585,6 +1612,18 @@ static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[18] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_of_operations",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Problem, is_of_operations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__problem__field_indices_by_name[] = {
   10,   /* field[10] = activity_type */
@@ -1594,6 +1633,7 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   2,   /* field[2] = count */
   12,   /* field[12] = failure_message */
   17,   /* field[17] = is_of_activities */
+  18,   /* field[18] = is_of_operations */
   1,   /* field[1] = namespace */
   6,   /* field[6] = query */
   0,   /* field[0] = reason */
@@ -1606,11 +1646,12 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   15,   /* field[15] = workflow_id */
   7,   /* field[7] = workflow_types */
 };
-static const ProtobufCIntRange raftoral__problem__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__problem__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 70, 17 },
-  { 0, 18 }
+  { 95, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raftoral__problem__descriptor =
 {
@@ -1620,10 +1661,10 @@ const ProtobufCMessageDescriptor raftoral__problem__descriptor =
   "Raftoral__Problem",
   "raftoral",
   sizeof(Raftoral__Problem),
-  18,
+  19,
   raftoral__problem__field_descriptors,
   raftoral__problem__field_indices_by_name,
-  2,  raftoral__problem__number_ranges,
+  3,  raftoral__problem__number_ranges,
   (ProtobufCMessageInit) raftoral__problem__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -187,6 +187,63 @@ void   temporal__api__activity__v1__activity_execution_list_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__activity__v1__activity_execution_list_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__activity__v1__callback_info__activity_closed__init
+                     (Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed         *message)
+{
+  static const Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed init_value = TEMPORAL__API__ACTIVITY__V1__CALLBACK_INFO__ACTIVITY_CLOSED__INIT;
+  *message = init_value;
+}
+void   temporal__api__activity__v1__callback_info__trigger__init
+                     (Temporal__Api__Activity__V1__CallbackInfo__Trigger         *message)
+{
+  static const Temporal__Api__Activity__V1__CallbackInfo__Trigger init_value = TEMPORAL__API__ACTIVITY__V1__CALLBACK_INFO__TRIGGER__INIT;
+  *message = init_value;
+}
+void   temporal__api__activity__v1__callback_info__init
+                     (Temporal__Api__Activity__V1__CallbackInfo         *message)
+{
+  static const Temporal__Api__Activity__V1__CallbackInfo init_value = TEMPORAL__API__ACTIVITY__V1__CALLBACK_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__activity__v1__callback_info__get_packed_size
+                     (const Temporal__Api__Activity__V1__CallbackInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__activity__v1__callback_info__pack
+                     (const Temporal__Api__Activity__V1__CallbackInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__activity__v1__callback_info__pack_to_buffer
+                     (const Temporal__Api__Activity__V1__CallbackInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Activity__V1__CallbackInfo *
+       temporal__api__activity__v1__callback_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Activity__V1__CallbackInfo *)
+     protobuf_c_message_unpack (&temporal__api__activity__v1__callback_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__activity__v1__callback_info__free_unpacked
+                     (Temporal__Api__Activity__V1__CallbackInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__activity__v1__callback_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_options__field_descriptors[8] =
 {
   {
@@ -380,7 +437,7 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution
   (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_outcome__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_info__field_descriptors[34] =
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_info__field_descriptors[35] =
 {
   {
     "activity_id",
@@ -790,6 +847,18 @@ static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_exec
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    39,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__activity__v1__activity_execution_info__field_indices_by_name[] = {
   0,   /* field[0] = activity_id */
@@ -812,6 +881,7 @@ static const unsigned temporal__api__activity__v1__activity_execution_info__fiel
   30,   /* field[30] = links */
   23,   /* field[23] = next_attempt_schedule_time */
   24,   /* field[24] = priority */
+  34,   /* field[34] = propagated_nexus_serialization_context */
   10,   /* field[10] = retry_policy */
   1,   /* field[1] = run_id */
   4,   /* field[4] = run_state */
@@ -833,7 +903,7 @@ static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_i
   { 26, 24 },
   { 29, 26 },
   { 37, 32 },
-  { 0, 34 }
+  { 0, 35 }
 };
 const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_info__descriptor =
 {
@@ -843,7 +913,7 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution
   "Temporal__Api__Activity__V1__ActivityExecutionInfo",
   "temporal.api.activity.v1",
   sizeof(Temporal__Api__Activity__V1__ActivityExecutionInfo),
-  34,
+  35,
   temporal__api__activity__v1__activity_execution_info__field_descriptors,
   temporal__api__activity__v1__activity_execution_info__field_indices_by_name,
   4,  temporal__api__activity__v1__activity_execution_info__number_ranges,
@@ -1017,5 +1087,112 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution
   temporal__api__activity__v1__activity_execution_list_info__field_indices_by_name,
   2,  temporal__api__activity__v1__activity_execution_list_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_list_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define temporal__api__activity__v1__callback_info__activity_closed__field_descriptors NULL
+#define temporal__api__activity__v1__callback_info__activity_closed__field_indices_by_name NULL
+#define temporal__api__activity__v1__callback_info__activity_closed__number_ranges NULL
+const ProtobufCMessageDescriptor temporal__api__activity__v1__callback_info__activity_closed__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.CallbackInfo.ActivityClosed",
+  "ActivityClosed",
+  "Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed),
+  0,
+  temporal__api__activity__v1__callback_info__activity_closed__field_descriptors,
+  temporal__api__activity__v1__callback_info__activity_closed__field_indices_by_name,
+  0,  temporal__api__activity__v1__callback_info__activity_closed__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__callback_info__activity_closed__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__callback_info__trigger__field_descriptors[1] =
+{
+  {
+    "activity_closed",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Activity__V1__CallbackInfo__Trigger, variant_case),
+    offsetof(Temporal__Api__Activity__V1__CallbackInfo__Trigger, activity_closed),
+    &temporal__api__activity__v1__callback_info__activity_closed__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__activity__v1__callback_info__trigger__field_indices_by_name[] = {
+  0,   /* field[0] = activity_closed */
+};
+static const ProtobufCIntRange temporal__api__activity__v1__callback_info__trigger__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__activity__v1__callback_info__trigger__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.CallbackInfo.Trigger",
+  "Trigger",
+  "Temporal__Api__Activity__V1__CallbackInfo__Trigger",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__CallbackInfo__Trigger),
+  1,
+  temporal__api__activity__v1__callback_info__trigger__field_descriptors,
+  temporal__api__activity__v1__callback_info__trigger__field_indices_by_name,
+  1,  temporal__api__activity__v1__callback_info__trigger__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__callback_info__trigger__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__callback_info__field_descriptors[2] =
+{
+  {
+    "trigger",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__CallbackInfo, trigger),
+    &temporal__api__activity__v1__callback_info__trigger__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "info",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__CallbackInfo, info),
+    &temporal__api__callback__v1__callback_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__activity__v1__callback_info__field_indices_by_name[] = {
+  1,   /* field[1] = info */
+  0,   /* field[0] = trigger */
+};
+static const ProtobufCIntRange temporal__api__activity__v1__callback_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__activity__v1__callback_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.activity.v1.CallbackInfo",
+  "CallbackInfo",
+  "Temporal__Api__Activity__V1__CallbackInfo",
+  "temporal.api.activity.v1",
+  sizeof(Temporal__Api__Activity__V1__CallbackInfo),
+  2,
+  temporal__api__activity__v1__callback_info__field_descriptors,
+  temporal__api__activity__v1__callback_info__field_indices_by_name,
+  1,  temporal__api__activity__v1__callback_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__activity__v1__callback_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

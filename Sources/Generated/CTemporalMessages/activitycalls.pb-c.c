@@ -733,7 +733,7 @@ void   temporal__api__workflowservice__v1__delete_activity_execution_response__f
   assert(message->base.descriptor == &temporal__api__workflowservice__v1__delete_activity_execution_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_activity_execution_request__field_descriptors[20] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_activity_execution_request__field_descriptors[22] =
 {
   {
     "namespace",
@@ -940,6 +940,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "completion_callbacks",
+    19,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest, n_completion_callbacks),
+    offsetof(Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest, completion_callbacks),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "links",
     20,
     PROTOBUF_C_LABEL_REPEATED,
@@ -975,35 +987,48 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__start_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__start_activity_execution_request__field_indices_by_name[] = {
   2,   /* field[2] = activity_id */
   3,   /* field[3] = activity_type */
+  17,   /* field[17] = completion_callbacks */
   14,   /* field[14] = header */
   8,   /* field[8] = heartbeat_timeout */
   12,   /* field[12] = id_conflict_policy */
   11,   /* field[11] = id_reuse_policy */
   10,   /* field[10] = input */
-  17,   /* field[17] = links */
+  18,   /* field[18] = links */
   0,   /* field[0] = namespace */
-  18,   /* field[18] = on_conflict_options */
+  19,   /* field[19] = on_conflict_options */
   16,   /* field[16] = priority */
+  21,   /* field[21] = propagated_nexus_serialization_context */
   1,   /* field[1] = request_id */
   9,   /* field[9] = retry_policy */
   5,   /* field[5] = schedule_to_close_timeout */
   6,   /* field[6] = schedule_to_start_timeout */
   13,   /* field[13] = search_attributes */
-  19,   /* field[19] = start_delay */
+  20,   /* field[20] = start_delay */
   7,   /* field[7] = start_to_close_timeout */
   4,   /* field[4] = task_queue */
   15,   /* field[15] = user_metadata */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__start_activity_execution_request__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__start_activity_execution_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
-  { 20, 17 },
-  { 0, 20 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_activity_execution_request__descriptor =
 {
@@ -1013,10 +1038,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__start_activ
   "Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest),
-  20,
+  22,
   temporal__api__workflowservice__v1__start_activity_execution_request__field_descriptors,
   temporal__api__workflowservice__v1__start_activity_execution_request__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__start_activity_execution_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__start_activity_execution_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__start_activity_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1213,7 +1238,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_ac
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__describe_activity_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_activity_execution_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__describe_activity_execution_response__field_descriptors[6] =
 {
   {
     "run_id",
@@ -1275,8 +1300,21 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "callbacks",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse, n_callbacks),
+    offsetof(Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse, callbacks),
+    &temporal__api__activity__v1__callback_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__describe_activity_execution_response__field_indices_by_name[] = {
+  5,   /* field[5] = callbacks */
   1,   /* field[1] = info */
   2,   /* field[2] = input */
   4,   /* field[4] = long_poll_token */
@@ -1286,7 +1324,7 @@ static const unsigned temporal__api__workflowservice__v1__describe_activity_exec
 static const ProtobufCIntRange temporal__api__workflowservice__v1__describe_activity_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor =
 {
@@ -1296,7 +1334,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__describe_ac
   "Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse),
-  5,
+  6,
   temporal__api__workflowservice__v1__describe_activity_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__describe_activity_execution_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__describe_activity_execution_response__number_ranges,
@@ -1367,7 +1405,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_execution_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_execution_response__field_descriptors[3] =
 {
   {
     "run_id",
@@ -1393,15 +1431,28 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_execution_response__field_indices_by_name[] = {
   1,   /* field[1] = outcome */
+  2,   /* field[2] = propagated_nexus_serialization_context */
   0,   /* field[0] = run_id */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor =
 {
@@ -1411,7 +1462,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse),
-  2,
+  3,
   temporal__api__workflowservice__v1__poll_activity_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_execution_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__poll_activity_execution_response__number_ranges,

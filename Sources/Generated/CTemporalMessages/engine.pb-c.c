@@ -3316,7 +3316,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[56] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[60] =
 {
   {
     "start",
@@ -3990,6 +3990,54 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "start_standalone_operation",
+    110,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, start_standalone_operation),
+    &raftoral__engine__start_standalone_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_standalone_operation",
+    111,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, cancel_standalone_operation),
+    &raftoral__engine__cancel_standalone_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "terminate_standalone_operation",
+    112,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, terminate_standalone_operation),
+    &raftoral__engine__terminate_standalone_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delete_standalone_operation",
+    113,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, delete_standalone_operation),
+    &raftoral__engine__delete_standalone_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4001,6 +4049,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   41,   /* field[41] = batch_step */
   2,   /* field[2] = cancel */
   47,   /* field[47] = cancel_standalone_activity */
+  57,   /* field[57] = cancel_standalone_operation */
   53,   /* field[53] = complete_operation */
   6,   /* field[6] = complete_workflow_task */
   37,   /* field[37] = configure_queue */
@@ -4010,6 +4059,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   28,   /* field[28] = delete_namespace */
   34,   /* field[34] = delete_schedule */
   49,   /* field[49] = delete_standalone_activity */
+  59,   /* field[59] = delete_standalone_operation */
   44,   /* field[44] = deployment */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
@@ -4039,9 +4089,11 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   8,   /* field[8] = start_activity */
   40,   /* field[40] = start_batch */
   46,   /* field[46] = start_standalone_activity */
+  56,   /* field[56] = start_standalone_operation */
   4,   /* field[4] = start_workflow_task */
   3,   /* field[3] = terminate */
   48,   /* field[48] = terminate_standalone_activity */
+  58,   /* field[58] = terminate_standalone_operation */
   36,   /* field[36] = time_zone */
   55,   /* field[55] = unpause */
   17,   /* field[17] = unpause_activity */
@@ -4049,7 +4101,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[6 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[7 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4057,7 +4109,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 70, 46 },
   { 80, 50 },
   { 95, 54 },
-  { 0, 56 }
+  { 110, 56 },
+  { 0, 60 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4067,10 +4120,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  56,
+  60,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  6,  raftoral__engine__execution_command__number_ranges,
+  7,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8152,7 +8205,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[53] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[54] =
 {
   {
     "run_id",
@@ -8790,6 +8843,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "operation",
+    110,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, standalone_case),
+    offsetof(Raftoral__Engine__ExecutionState, operation),
+    &raftoral__engine__standalone_operation__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -8817,6 +8882,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   25,   /* field[25] = last_completion_result */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
+  53,   /* field[53] = operation */
   50,   /* field[50] = operations */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
@@ -8846,7 +8912,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   48,   /* field[48] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -8855,7 +8921,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 70, 49 },
   { 80, 50 },
   { 95, 52 },
-  { 0, 53 }
+  { 110, 53 },
+  { 0, 54 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -8865,10 +8932,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  53,
+  54,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  7,  raftoral__engine__execution_state__number_ranges,
+  8,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9723,7 +9790,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor =
   (ProtobufCMessageInit) raftoral__engine__parent_closed__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_descriptors[10] =
 {
   {
     "update_id",
@@ -9821,21 +9888,48 @@ static const ProtobufCFieldDescriptor raftoral__engine__workflow_update__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "attached_requests",
+    95,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__WorkflowUpdate, n_attached_requests),
+    offsetof(Raftoral__Engine__WorkflowUpdate, attached_requests),
+    &temporal__api__update__v1__request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_context",
+    96,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__WorkflowUpdate, nexus_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__workflow_update__field_indices_by_name[] = {
   3,   /* field[3] = accepted_event_id */
   5,   /* field[5] = admitted_event_id */
   1,   /* field[1] = admitted_index */
+  8,   /* field[8] = attached_requests */
   4,   /* field[4] = completed_event_id */
   7,   /* field[7] = failed_task_count */
+  9,   /* field[9] = nexus_context */
   2,   /* field[2] = request */
   6,   /* field[6] = suspect */
   0,   /* field[0] = update_id */
 };
-static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__workflow_update__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 95, 8 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
 {
@@ -9845,10 +9939,10 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   "Raftoral__Engine__WorkflowUpdate",
   "raftoral.engine",
   sizeof(Raftoral__Engine__WorkflowUpdate),
-  8,
+  10,
   raftoral__engine__workflow_update__field_descriptors,
   raftoral__engine__workflow_update__field_indices_by_name,
-  1,  raftoral__engine__workflow_update__number_ranges,
+  2,  raftoral__engine__workflow_update__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

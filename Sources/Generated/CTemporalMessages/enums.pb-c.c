@@ -1941,3 +1941,133 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__routing_config_update_st
   temporal__api__enums__v1__routing_config_update_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_operation_execution_status__enum_values_by_number[7] =
+{
+  { "NEXUS_OPERATION_EXECUTION_STATUS_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_RUNNING", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_RUNNING", 1 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_COMPLETED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_COMPLETED", 2 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_FAILED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_FAILED", 3 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_CANCELED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_CANCELED", 4 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_TERMINATED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_TERMINATED", 5 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_TIMED_OUT", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_TIMED_OUT", 6 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_operation_execution_status__value_ranges[] = {
+{0, 0},{0, 7}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_operation_execution_status__enum_values_by_name[7] =
+{
+  { "NEXUS_OPERATION_EXECUTION_STATUS_CANCELED", 4 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_COMPLETED", 2 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_FAILED", 3 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_RUNNING", 1 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_TERMINATED", 5 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_TIMED_OUT", 6 },
+  { "NEXUS_OPERATION_EXECUTION_STATUS_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_execution_status__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusOperationExecutionStatus",
+  "NexusOperationExecutionStatus",
+  "Temporal__Api__Enums__V1__NexusOperationExecutionStatus",
+  "temporal.api.enums.v1",
+  7,
+  temporal__api__enums__v1__nexus_operation_execution_status__enum_values_by_number,
+  7,
+  temporal__api__enums__v1__nexus_operation_execution_status__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_operation_execution_status__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_operation_wait_stage__enum_values_by_number[3] =
+{
+  { "NEXUS_OPERATION_WAIT_STAGE_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_WAIT_STAGE__NEXUS_OPERATION_WAIT_STAGE_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_WAIT_STAGE_STARTED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_WAIT_STAGE__NEXUS_OPERATION_WAIT_STAGE_STARTED", 1 },
+  { "NEXUS_OPERATION_WAIT_STAGE_CLOSED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_WAIT_STAGE__NEXUS_OPERATION_WAIT_STAGE_CLOSED", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_operation_wait_stage__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_operation_wait_stage__enum_values_by_name[3] =
+{
+  { "NEXUS_OPERATION_WAIT_STAGE_CLOSED", 2 },
+  { "NEXUS_OPERATION_WAIT_STAGE_STARTED", 1 },
+  { "NEXUS_OPERATION_WAIT_STAGE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_wait_stage__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusOperationWaitStage",
+  "NexusOperationWaitStage",
+  "Temporal__Api__Enums__V1__NexusOperationWaitStage",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__nexus_operation_wait_stage__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__nexus_operation_wait_stage__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_operation_wait_stage__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_operation_id_reuse_policy__enum_values_by_number[4] =
+{
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_REUSE_POLICY__NEXUS_OPERATION_ID_REUSE_POLICY_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_REUSE_POLICY__NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE", 1 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_REUSE_POLICY__NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", 2 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_REJECT_DUPLICATE", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_REUSE_POLICY__NEXUS_OPERATION_ID_REUSE_POLICY_REJECT_DUPLICATE", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_operation_id_reuse_policy__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_operation_id_reuse_policy__enum_values_by_name[4] =
+{
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE", 1 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", 2 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_REJECT_DUPLICATE", 3 },
+  { "NEXUS_OPERATION_ID_REUSE_POLICY_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_id_reuse_policy__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusOperationIdReusePolicy",
+  "NexusOperationIdReusePolicy",
+  "Temporal__Api__Enums__V1__NexusOperationIdReusePolicy",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__nexus_operation_id_reuse_policy__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__nexus_operation_id_reuse_policy__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_operation_id_reuse_policy__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue temporal__api__enums__v1__nexus_operation_id_conflict_policy__enum_values_by_number[3] =
+{
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_CONFLICT_POLICY__NEXUS_OPERATION_ID_CONFLICT_POLICY_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_FAIL", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_CONFLICT_POLICY__NEXUS_OPERATION_ID_CONFLICT_POLICY_FAIL", 1 },
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_USE_EXISTING", "TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_CONFLICT_POLICY__NEXUS_OPERATION_ID_CONFLICT_POLICY_USE_EXISTING", 2 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__nexus_operation_id_conflict_policy__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__nexus_operation_id_conflict_policy__enum_values_by_name[3] =
+{
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_FAIL", 1 },
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_UNSPECIFIED", 0 },
+  { "NEXUS_OPERATION_ID_CONFLICT_POLICY_USE_EXISTING", 2 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_id_conflict_policy__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.NexusOperationIdConflictPolicy",
+  "NexusOperationIdConflictPolicy",
+  "Temporal__Api__Enums__V1__NexusOperationIdConflictPolicy",
+  "temporal.api.enums.v1",
+  3,
+  temporal__api__enums__v1__nexus_operation_id_conflict_policy__enum_values_by_number,
+  3,
+  temporal__api__enums__v1__nexus_operation_id_conflict_policy__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__nexus_operation_id_conflict_policy__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

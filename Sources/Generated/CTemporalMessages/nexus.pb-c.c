@@ -640,6 +640,192 @@ void   temporal__api__nexus__v1__endpoint_target__free_unpacked
   assert(message->base.descriptor == &temporal__api__nexus__v1__endpoint_target__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__nexus__v1__propagated_serialization_context__init
+                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext         *message)
+{
+  static const Temporal__Api__Nexus__V1__PropagatedSerializationContext init_value = TEMPORAL__API__NEXUS__V1__PROPAGATED_SERIALIZATION_CONTEXT__INIT;
+  *message = init_value;
+}
+size_t temporal__api__nexus__v1__propagated_serialization_context__get_packed_size
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__nexus__v1__propagated_serialization_context__pack
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__nexus__v1__propagated_serialization_context__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Nexus__V1__PropagatedSerializationContext *
+       temporal__api__nexus__v1__propagated_serialization_context__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Nexus__V1__PropagatedSerializationContext *)
+     protobuf_c_message_unpack (&temporal__api__nexus__v1__propagated_serialization_context__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__nexus__v1__propagated_serialization_context__free_unpacked
+                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__nexus__v1__propagated_serialization_context__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo         *message)
+{
+  static const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_CANCELLATION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *)
+     protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry         *message)
+{
+  static const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_INFO__NEXUS_HEADER_ENTRY__INIT;
+  *message = init_value;
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo         *message)
+{
+  static const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *)
+     protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_list_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo         *message)
+{
+  static const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo init_value = TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_LIST_INFO__INIT;
+  *message = init_value;
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_list_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *)
+     protobuf_c_message_unpack (&temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__nexus__v1__nexus_operation_execution_list_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor temporal__api__nexus__v1__failure__metadata_entry__field_descriptors[2] =
 {
   {
@@ -1951,5 +2137,782 @@ const ProtobufCMessageDescriptor temporal__api__nexus__v1__endpoint_target__desc
   temporal__api__nexus__v1__endpoint_target__field_indices_by_name,
   1,  temporal__api__nexus__v1__endpoint_target__number_ranges,
   (ProtobufCMessageInit) temporal__api__nexus__v1__endpoint_target__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__nexus__v1__propagated_serialization_context__field_descriptors[3] =
+{
+  {
+    "endpoint",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__PropagatedSerializationContext, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__PropagatedSerializationContext, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__PropagatedSerializationContext, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__nexus__v1__propagated_serialization_context__field_indices_by_name[] = {
+  0,   /* field[0] = endpoint */
+  2,   /* field[2] = operation */
+  1,   /* field[1] = service */
+};
+static const ProtobufCIntRange temporal__api__nexus__v1__propagated_serialization_context__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor temporal__api__nexus__v1__propagated_serialization_context__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.nexus.v1.PropagatedSerializationContext",
+  "PropagatedSerializationContext",
+  "Temporal__Api__Nexus__V1__PropagatedSerializationContext",
+  "temporal.api.nexus.v1",
+  sizeof(Temporal__Api__Nexus__V1__PropagatedSerializationContext),
+  3,
+  temporal__api__nexus__v1__propagated_serialization_context__field_descriptors,
+  temporal__api__nexus__v1__propagated_serialization_context__field_indices_by_name,
+  1,  temporal__api__nexus__v1__propagated_serialization_context__number_ranges,
+  (ProtobufCMessageInit) temporal__api__nexus__v1__propagated_serialization_context__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__field_descriptors[7] =
+{
+  {
+    "requested_time",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, requested_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, state),
+    &temporal__api__enums__v1__nexus_operation_cancellation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_failure",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, last_attempt_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__field_indices_by_name[] = {
+  2,   /* field[2] = attempt */
+  3,   /* field[3] = last_attempt_complete_time */
+  4,   /* field[4] = last_attempt_failure */
+  5,   /* field[5] = next_attempt_schedule_time */
+  6,   /* field[6] = reason */
+  0,   /* field[0] = requested_time */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 6 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.nexus.v1.NexusOperationExecutionCancellationInfo",
+  "NexusOperationExecutionCancellationInfo",
+  "Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo",
+  "temporal.api.nexus.v1",
+  sizeof(Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo),
+  7,
+  temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__field_descriptors,
+  temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__field_indices_by_name,
+  2,  temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.nexus.v1.NexusOperationExecutionInfo.NexusHeaderEntry",
+  "NexusHeaderEntry",
+  "Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry",
+  "temporal.api.nexus.v1",
+  sizeof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry),
+  2,
+  temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__field_descriptors,
+  temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__field_indices_by_name,
+  1,  temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__number_ranges,
+  (ProtobufCMessageInit) temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__field_descriptors[27] =
+{
+  {
+    "operation_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, status),
+    &temporal__api__enums__v1__nexus_operation_execution_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, state),
+    &temporal__api__enums__v1__pending_nexus_operation_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_close_timeout",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, schedule_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_to_start_timeout",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, schedule_to_start_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start_to_close_timeout",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, start_to_close_timeout),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_time",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expiration_time",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, expiration_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "close_time",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, close_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_complete_time",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, last_attempt_complete_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_attempt_failure",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, last_attempt_failure),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_attempt_schedule_time",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, next_attempt_schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_duration",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, execution_duration),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancellation_info",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, cancellation_info),
+    &temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation_token",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, operation_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state_transition_count",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, state_transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, search_attributes),
+    &temporal__api__common__v1__search_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "nexus_header",
+    25,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, n_nexus_header),
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, nexus_header),
+    &temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "user_metadata",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, user_metadata),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    27,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, n_links),
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    28,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__nexus__v1__nexus_operation_execution_info__field_indices_by_name[] = {
+  10,   /* field[10] = attempt */
+  18,   /* field[18] = cancellation_info */
+  13,   /* field[13] = close_time */
+  2,   /* field[2] = endpoint */
+  17,   /* field[17] = execution_duration */
+  12,   /* field[12] = expiration_time */
+  26,   /* field[26] = identity */
+  14,   /* field[14] = last_attempt_complete_time */
+  15,   /* field[15] = last_attempt_failure */
+  25,   /* field[25] = links */
+  16,   /* field[16] = next_attempt_schedule_time */
+  23,   /* field[23] = nexus_header */
+  4,   /* field[4] = operation */
+  0,   /* field[0] = operation_id */
+  20,   /* field[20] = operation_token */
+  19,   /* field[19] = request_id */
+  1,   /* field[1] = run_id */
+  11,   /* field[11] = schedule_time */
+  7,   /* field[7] = schedule_to_close_timeout */
+  8,   /* field[8] = schedule_to_start_timeout */
+  22,   /* field[22] = search_attributes */
+  3,   /* field[3] = service */
+  9,   /* field[9] = start_to_close_timeout */
+  6,   /* field[6] = state */
+  21,   /* field[21] = state_transition_count */
+  5,   /* field[5] = status */
+  24,   /* field[24] = user_metadata */
+};
+static const ProtobufCIntRange temporal__api__nexus__v1__nexus_operation_execution_info__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 21, 19 },
+  { 0, 27 }
+};
+const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.nexus.v1.NexusOperationExecutionInfo",
+  "NexusOperationExecutionInfo",
+  "Temporal__Api__Nexus__V1__NexusOperationExecutionInfo",
+  "temporal.api.nexus.v1",
+  sizeof(Temporal__Api__Nexus__V1__NexusOperationExecutionInfo),
+  27,
+  temporal__api__nexus__v1__nexus_operation_execution_info__field_descriptors,
+  temporal__api__nexus__v1__nexus_operation_execution_info__field_indices_by_name,
+  2,  temporal__api__nexus__v1__nexus_operation_execution_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__nexus__v1__nexus_operation_execution_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__nexus__v1__nexus_operation_execution_list_info__field_descriptors[11] =
+{
+  {
+    "operation_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, operation_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "endpoint",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, endpoint),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "service",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, service),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "operation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, operation),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "schedule_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, schedule_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "close_time",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, close_time),
+    &temporal__api__common__v1__timestamp__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, status),
+    &temporal__api__enums__v1__nexus_operation_execution_status__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "search_attributes",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, search_attributes),
+    &temporal__api__common__v1__search_attributes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state_transition_count",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, state_transition_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "execution_duration",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo, execution_duration),
+    &temporal__api__common__v1__duration__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__nexus__v1__nexus_operation_execution_list_info__field_indices_by_name[] = {
+  6,   /* field[6] = close_time */
+  2,   /* field[2] = endpoint */
+  10,   /* field[10] = execution_duration */
+  4,   /* field[4] = operation */
+  0,   /* field[0] = operation_id */
+  1,   /* field[1] = run_id */
+  5,   /* field[5] = schedule_time */
+  8,   /* field[8] = search_attributes */
+  3,   /* field[3] = service */
+  9,   /* field[9] = state_transition_count */
+  7,   /* field[7] = status */
+};
+static const ProtobufCIntRange temporal__api__nexus__v1__nexus_operation_execution_list_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.nexus.v1.NexusOperationExecutionListInfo",
+  "NexusOperationExecutionListInfo",
+  "Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo",
+  "temporal.api.nexus.v1",
+  sizeof(Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo),
+  11,
+  temporal__api__nexus__v1__nexus_operation_execution_list_info__field_descriptors,
+  temporal__api__nexus__v1__nexus_operation_execution_list_info__field_indices_by_name,
+  1,  temporal__api__nexus__v1__nexus_operation_execution_list_info__number_ranges,
+  (ProtobufCMessageInit) temporal__api__nexus__v1__nexus_operation_execution_list_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1248,7 +1248,7 @@ const ProtobufCMessageDescriptor raftoral__engine__operation_reference__descript
   (ProtobufCMessageInit) raftoral__engine__operation_reference__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[10] =
 {
   {
     "callback",
@@ -1346,6 +1346,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "update_id",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingCallback, update_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome_event_id",
+    96,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingCallback, outcome_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_callback__field_indices_by_name[] = {
   4,   /* field[4] = attempts */
@@ -1353,14 +1377,17 @@ static const unsigned raftoral__engine__pending_callback__field_indices_by_name[
   0,   /* field[0] = callback */
   5,   /* field[5] = caller */
   6,   /* field[6] = is_attached */
+  9,   /* field[9] = outcome_event_id */
   2,   /* field[2] = registered_milliseconds */
   1,   /* field[1] = request_id */
   3,   /* field[3] = state */
+  8,   /* field[8] = update_id */
 };
-static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 95, 8 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor =
 {
@@ -1370,10 +1397,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor 
   "Raftoral__Engine__PendingCallback",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingCallback),
-  8,
+  10,
   raftoral__engine__pending_callback__field_descriptors,
   raftoral__engine__pending_callback__field_indices_by_name,
-  1,  raftoral__engine__pending_callback__number_ranges,
+  2,  raftoral__engine__pending_callback__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_callback__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -186,6 +186,7 @@ static const raftoral_message_type workflow_VersioningOverride_OneTimeOverride;
 static const raftoral_message_type workflow_VersioningOverride_PinnedOverride;
 static const raftoral_message_type workflow_WorkflowExecutionOptions;
 static const raftoral_message_type workflowservice_CountActivityExecutionsRequest;
+static const raftoral_message_type workflowservice_CountNexusOperationExecutionsRequest;
 static const raftoral_message_type workflowservice_CountSchedulesRequest;
 static const raftoral_message_type workflowservice_CountWorkersRequest;
 static const raftoral_message_type workflowservice_CountWorkflowExecutionsRequest;
@@ -193,6 +194,7 @@ static const raftoral_message_type workflowservice_CreateScheduleRequest;
 static const raftoral_message_type workflowservice_CreateWorkerDeploymentRequest;
 static const raftoral_message_type workflowservice_CreateWorkerDeploymentVersionRequest;
 static const raftoral_message_type workflowservice_DeleteActivityExecutionRequest;
+static const raftoral_message_type workflowservice_DeleteNexusOperationExecutionRequest;
 static const raftoral_message_type workflowservice_DeleteScheduleRequest;
 static const raftoral_message_type workflowservice_DeleteWorkerDeploymentRequest;
 static const raftoral_message_type workflowservice_DeleteWorkerDeploymentVersionRequest;
@@ -201,6 +203,7 @@ static const raftoral_message_type workflowservice_DeprecateNamespaceRequest;
 static const raftoral_message_type workflowservice_DescribeActivityExecutionRequest;
 static const raftoral_message_type workflowservice_DescribeBatchOperationRequest;
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest;
+static const raftoral_message_type workflowservice_DescribeNexusOperationExecutionRequest;
 static const raftoral_message_type workflowservice_DescribeScheduleRequest;
 static const raftoral_message_type workflowservice_DescribeTaskQueueRequest;
 static const raftoral_message_type workflowservice_DescribeWorkerDeploymentRequest;
@@ -218,6 +221,7 @@ static const raftoral_message_type workflowservice_ListActivityExecutionsRequest
 static const raftoral_message_type workflowservice_ListBatchOperationsRequest;
 static const raftoral_message_type workflowservice_ListClosedWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListNamespacesRequest;
+static const raftoral_message_type workflowservice_ListNexusOperationExecutionsRequest;
 static const raftoral_message_type workflowservice_ListOpenWorkflowExecutionsRequest;
 static const raftoral_message_type workflowservice_ListScheduleMatchingTimesRequest;
 static const raftoral_message_type workflowservice_ListSchedulesRequest;
@@ -231,6 +235,7 @@ static const raftoral_message_type workflowservice_PauseActivityRequest;
 static const raftoral_message_type workflowservice_PauseWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_PollActivityExecutionRequest;
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest;
+static const raftoral_message_type workflowservice_PollNexusOperationExecutionRequest;
 static const raftoral_message_type workflowservice_PollNexusTaskQueueRequest;
 static const raftoral_message_type workflowservice_PollWorkflowExecutionUpdateRequest;
 static const raftoral_message_type workflowservice_PollWorkflowTaskQueueRequest;
@@ -242,6 +247,7 @@ static const raftoral_message_type workflowservice_RecordWorkerHeartbeatRequest;
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest;
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry;
 static const raftoral_message_type workflowservice_RequestCancelActivityExecutionRequest;
+static const raftoral_message_type workflowservice_RequestCancelNexusOperationExecutionRequest;
 static const raftoral_message_type workflowservice_RequestCancelWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityExecutionRequest;
 static const raftoral_message_type workflowservice_ResetActivityRequest;
@@ -269,10 +275,13 @@ static const raftoral_message_type workflowservice_SignalWithStartWorkflowExecut
 static const raftoral_message_type workflowservice_SignalWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_StartActivityExecutionRequest;
 static const raftoral_message_type workflowservice_StartBatchOperationRequest;
+static const raftoral_message_type workflowservice_StartNexusOperationExecutionRequest;
+static const raftoral_message_type workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_StartWorkflowExecutionRequest_Capabilities;
 static const raftoral_message_type workflowservice_StopBatchOperationRequest;
 static const raftoral_message_type workflowservice_TerminateActivityExecutionRequest;
+static const raftoral_message_type workflowservice_TerminateNexusOperationExecutionRequest;
 static const raftoral_message_type workflowservice_TerminateWorkflowExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityExecutionRequest;
 static const raftoral_message_type workflowservice_UnpauseActivityRequest;
@@ -1426,9 +1435,9 @@ static const raftoral_field_rule update_Request_fields[7] = {
     [1] = {.name = "meta", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &update_Meta},
     [2] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &update_Input},
     [3] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [4] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of updates"},
+    [4] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Callback, .is_repeated = true},
     [5] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
-    [6] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "callbacks of updates"},
+    [6] = {.name = "propagated_nexus_serialization_context", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &nexus_PropagatedSerializationContext},
 };
 static const raftoral_message_type update_Request = {"temporal.api.update.v1.Request", update_Request_fields, 7};
 
@@ -1645,6 +1654,12 @@ static const raftoral_field_rule workflowservice_CountActivityExecutionsRequest_
 };
 static const raftoral_message_type workflowservice_CountActivityExecutionsRequest = {"temporal.api.workflowservice.v1.CountActivityExecutionsRequest", workflowservice_CountActivityExecutionsRequest_fields, 3};
 
+static const raftoral_field_rule workflowservice_CountNexusOperationExecutionsRequest_fields[3] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_CountNexusOperationExecutionsRequest = {"temporal.api.workflowservice.v1.CountNexusOperationExecutionsRequest", workflowservice_CountNexusOperationExecutionsRequest_fields, 3};
+
 static const raftoral_field_rule workflowservice_CountSchedulesRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
@@ -1699,6 +1714,13 @@ static const raftoral_field_rule workflowservice_DeleteActivityExecutionRequest_
     [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_DeleteActivityExecutionRequest = {"temporal.api.workflowservice.v1.DeleteActivityExecutionRequest", workflowservice_DeleteActivityExecutionRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_DeleteNexusOperationExecutionRequest_fields[4] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_DeleteNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.DeleteNexusOperationExecutionRequest", workflowservice_DeleteNexusOperationExecutionRequest_fields, 4};
 
 static const raftoral_field_rule workflowservice_DeleteScheduleRequest_fields[4] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1759,6 +1781,16 @@ static const raftoral_field_rule workflowservice_DescribeNamespaceRequest_fields
     [3] = {.name = "weak_consistency", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_DescribeNamespaceRequest = {"temporal.api.workflowservice.v1.DescribeNamespaceRequest", workflowservice_DescribeNamespaceRequest_fields, 4};
+
+static const raftoral_field_rule workflowservice_DescribeNexusOperationExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "include_input", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [5] = {.name = "include_outcome", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [6] = {.name = "long_poll_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_DescribeNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.DescribeNexusOperationExecutionRequest", workflowservice_DescribeNexusOperationExecutionRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_DescribeScheduleRequest_fields[3] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -1887,6 +1919,14 @@ static const raftoral_field_rule workflowservice_ListNamespacesRequest_fields[4]
 };
 static const raftoral_message_type workflowservice_ListNamespacesRequest = {"temporal.api.workflowservice.v1.ListNamespacesRequest", workflowservice_ListNamespacesRequest_fields, 4};
 
+static const raftoral_field_rule workflowservice_ListNexusOperationExecutionsRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [3] = {.name = "next_page_token", .form = RAFTORAL_FORM_BYTES, .limit = UINT32_MAX},
+    [4] = {.name = "query", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_ListNexusOperationExecutionsRequest = {"temporal.api.workflowservice.v1.ListNexusOperationExecutionsRequest", workflowservice_ListNexusOperationExecutionsRequest_fields, 5};
+
 static const raftoral_field_rule workflowservice_ListOpenWorkflowExecutionsRequest_fields[7] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "maximum_page_size", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -2007,6 +2047,14 @@ static const raftoral_field_rule workflowservice_PollActivityTaskQueueRequest_fi
 };
 static const raftoral_message_type workflowservice_PollActivityTaskQueueRequest = {"temporal.api.workflowservice.v1.PollActivityTaskQueueRequest", workflowservice_PollActivityTaskQueueRequest_fields, 14};
 
+static const raftoral_field_rule workflowservice_PollNexusOperationExecutionRequest_fields[5] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "wait_stage", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_PollNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.PollNexusOperationExecutionRequest", workflowservice_PollNexusOperationExecutionRequest_fields, 5};
+
 static const raftoral_field_rule workflowservice_PollNexusTaskQueueRequest_fields[11] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2117,6 +2165,16 @@ static const raftoral_field_rule workflowservice_RequestCancelActivityExecutionR
     [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_RequestCancelActivityExecutionRequest = {"temporal.api.workflowservice.v1.RequestCancelActivityExecutionRequest", workflowservice_RequestCancelActivityExecutionRequest_fields, 7};
+
+static const raftoral_field_rule workflowservice_RequestCancelNexusOperationExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_RequestCancelNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.RequestCancelNexusOperationExecutionRequest", workflowservice_RequestCancelNexusOperationExecutionRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_RequestCancelWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2452,7 +2510,7 @@ static const raftoral_field_rule workflowservice_StartActivityExecutionRequest_f
     [16] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Header},
     [17] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
     [18] = {.name = "priority", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Priority},
-    [19] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of activities"},
+    [19] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Callback, .is_repeated = true},
     [20] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
     [21] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_OnConflictOptions},
     [22] = {.name = "start_delay", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
@@ -2486,6 +2544,35 @@ static const raftoral_field_rule workflowservice_StartBatchOperationRequest_fiel
     [25] = {.name = "delete_nexus_operations_operation", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .missing_feature = "batch jobs for Nexus"},
 };
 static const raftoral_message_type workflowservice_StartBatchOperationRequest = {"temporal.api.workflowservice.v1.StartBatchOperationRequest", workflowservice_StartBatchOperationRequest_fields, 26};
+
+static const raftoral_field_rule workflowservice_StartNexusOperationExecutionRequest_fields[20] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "endpoint", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "service", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [7] = {.name = "operation", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [8] = {.name = "schedule_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [9] = {.name = "schedule_to_start_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [10] = {.name = "start_to_close_timeout", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
+    [11] = {.name = "input", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_Payload},
+    [12] = {.name = "id_reuse_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [13] = {.name = "id_conflict_policy", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
+    [14] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
+    [15] = {.name = "nexus_header", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry, .is_repeated = true},
+    [16] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
+    [17] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "callbacks of Nexus operations without a workflow"},
+    [18] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of Nexus operations without a workflow"},
+    [19] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
+};
+static const raftoral_message_type workflowservice_StartNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.StartNexusOperationExecutionRequest", workflowservice_StartNexusOperationExecutionRequest_fields, 20};
+
+static const raftoral_field_rule workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry_fields[3] = {
+    [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
+};
+static const raftoral_message_type workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry = {"temporal.api.workflowservice.v1.StartNexusOperationExecutionRequest.NexusHeaderEntry", workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry_fields, 3};
 
 static const raftoral_field_rule workflowservice_StartWorkflowExecutionRequest_fields[34] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2546,6 +2633,16 @@ static const raftoral_field_rule workflowservice_TerminateActivityExecutionReque
     [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
 };
 static const raftoral_message_type workflowservice_TerminateActivityExecutionRequest = {"temporal.api.workflowservice.v1.TerminateActivityExecutionRequest", workflowservice_TerminateActivityExecutionRequest_fields, 7};
+
+static const raftoral_field_rule workflowservice_TerminateNexusOperationExecutionRequest_fields[7] = {
+    [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "operation_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [3] = {.name = "run_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [4] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [5] = {.name = "request_id", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [6] = {.name = "reason", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+};
+static const raftoral_message_type workflowservice_TerminateNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.TerminateNexusOperationExecutionRequest", workflowservice_TerminateNexusOperationExecutionRequest_fields, 7};
 
 static const raftoral_field_rule workflowservice_TerminateWorkflowExecutionRequest_fields[8] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2734,7 +2831,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.operatorservice.v1.OperatorService/SoftDeleteNamespace", NULL, "restoring of deleted namespaces"},
     {"/temporal.api.operatorservice.v1.OperatorService/UpdateNexusEndpoint", &operatorservice_UpdateNexusEndpointRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountActivityExecutions", &workflowservice_CountActivityExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions", &workflowservice_CountNexusOperationExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountSchedules", &workflowservice_CountSchedulesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkers", &workflowservice_CountWorkersRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions", &workflowservice_CountWorkflowExecutionsRequest, NULL},
@@ -2743,7 +2840,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkerDeploymentVersion", &workflowservice_CreateWorkerDeploymentVersionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/CreateWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteActivityExecution", &workflowservice_DeleteActivityExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution", &workflowservice_DeleteNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteSchedule", &workflowservice_DeleteScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeployment", &workflowservice_DeleteWorkerDeploymentRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DeleteWorkerDeploymentVersion", &workflowservice_DeleteWorkerDeploymentVersionRequest, NULL},
@@ -2754,7 +2851,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeBatchOperation", &workflowservice_DescribeBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeDeployment", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNamespace", &workflowservice_DescribeNamespaceRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution", &workflowservice_DescribeNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeSchedule", &workflowservice_DescribeScheduleRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeTaskQueue", &workflowservice_DescribeTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/DescribeWorker", &workflowservice_DescribeWorkerRequest, NULL},
@@ -2780,7 +2877,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "versioning by build ids"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListNamespaces", &workflowservice_ListNamespacesRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions", &workflowservice_ListNexusOperationExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListOpenWorkflowExecutions", &workflowservice_ListOpenWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListScheduleMatchingTimes", &workflowservice_ListScheduleMatchingTimesRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListSchedules", &workflowservice_ListSchedulesRequest, NULL},
@@ -2795,7 +2892,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/PauseWorkflowExecution", &workflowservice_PauseWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityExecution", &workflowservice_PollActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollActivityTaskQueue", &workflowservice_PollActivityTaskQueueRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution", &workflowservice_PollNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue", &workflowservice_PollNexusTaskQueueRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionTimeSkipping", NULL, "time skipping"},
     {"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionUpdate", &workflowservice_PollWorkflowExecutionUpdateRequest, NULL},
@@ -2806,7 +2903,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/RecordWorkerHeartbeat", &workflowservice_RecordWorkerHeartbeatRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace", &workflowservice_RegisterNamespaceRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelActivityExecution", &workflowservice_RequestCancelActivityExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution", &workflowservice_RequestCancelNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/RequestCancelWorkflowExecution", &workflowservice_RequestCancelWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ResetActivity", &workflowservice_ResetActivityRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ResetActivityExecution", &workflowservice_ResetActivityExecutionRequest, NULL},
@@ -2833,11 +2930,11 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/SignalWorkflowExecution", &workflowservice_SignalWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartActivityExecution", &workflowservice_StartActivityExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartBatchOperation", &workflowservice_StartBatchOperationRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution", &workflowservice_StartNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StartWorkflowExecution", &workflowservice_StartWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/StopBatchOperation", &workflowservice_StopBatchOperationRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateActivityExecution", &workflowservice_TerminateActivityExecutionRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", NULL, "Nexus operations without a workflow"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution", &workflowservice_TerminateNexusOperationExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TerminateWorkflowExecution", &workflowservice_TerminateWorkflowExecutionRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/TriggerWorkflowRule", NULL, "workflow rules"},
     {"/temporal.api.workflowservice.v1.WorkflowService/UnpauseActivity", &workflowservice_UnpauseActivityRequest, NULL},

@@ -238,6 +238,231 @@ void   raftoral__engine__standalone_activity__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__standalone_activity__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__start_standalone_operation__init
+                     (Raftoral__Engine__StartStandaloneOperation         *message)
+{
+  static const Raftoral__Engine__StartStandaloneOperation init_value = RAFTORAL__ENGINE__START_STANDALONE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__start_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__StartStandaloneOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__start_standalone_operation__pack
+                     (const Raftoral__Engine__StartStandaloneOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__start_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__StartStandaloneOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StartStandaloneOperation *
+       raftoral__engine__start_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StartStandaloneOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__start_standalone_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__start_standalone_operation__free_unpacked
+                     (Raftoral__Engine__StartStandaloneOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__start_standalone_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__cancel_standalone_operation__init
+                     (Raftoral__Engine__CancelStandaloneOperation         *message)
+{
+  static const Raftoral__Engine__CancelStandaloneOperation init_value = RAFTORAL__ENGINE__CANCEL_STANDALONE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__cancel_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__CancelStandaloneOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__cancel_standalone_operation__pack
+                     (const Raftoral__Engine__CancelStandaloneOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__cancel_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__CancelStandaloneOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__CancelStandaloneOperation *
+       raftoral__engine__cancel_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__CancelStandaloneOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__cancel_standalone_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__cancel_standalone_operation__free_unpacked
+                     (Raftoral__Engine__CancelStandaloneOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__cancel_standalone_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__terminate_standalone_operation__init
+                     (Raftoral__Engine__TerminateStandaloneOperation         *message)
+{
+  static const Raftoral__Engine__TerminateStandaloneOperation init_value = RAFTORAL__ENGINE__TERMINATE_STANDALONE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__terminate_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__TerminateStandaloneOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__terminate_standalone_operation__pack
+                     (const Raftoral__Engine__TerminateStandaloneOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__terminate_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__TerminateStandaloneOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__TerminateStandaloneOperation *
+       raftoral__engine__terminate_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__TerminateStandaloneOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__terminate_standalone_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__terminate_standalone_operation__free_unpacked
+                     (Raftoral__Engine__TerminateStandaloneOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__terminate_standalone_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__delete_standalone_operation__init
+                     (Raftoral__Engine__DeleteStandaloneOperation         *message)
+{
+  static const Raftoral__Engine__DeleteStandaloneOperation init_value = RAFTORAL__ENGINE__DELETE_STANDALONE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__delete_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__DeleteStandaloneOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__delete_standalone_operation__pack
+                     (const Raftoral__Engine__DeleteStandaloneOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__delete_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__DeleteStandaloneOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__DeleteStandaloneOperation *
+       raftoral__engine__delete_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__DeleteStandaloneOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__delete_standalone_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__delete_standalone_operation__free_unpacked
+                     (Raftoral__Engine__DeleteStandaloneOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__delete_standalone_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__standalone_operation__init
+                     (Raftoral__Engine__StandaloneOperation         *message)
+{
+  static const Raftoral__Engine__StandaloneOperation init_value = RAFTORAL__ENGINE__STANDALONE_OPERATION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__standalone_operation__get_packed_size
+                     (const Raftoral__Engine__StandaloneOperation *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__standalone_operation__pack
+                     (const Raftoral__Engine__StandaloneOperation *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__StandaloneOperation *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__StandaloneOperation *
+       raftoral__engine__standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__StandaloneOperation *)
+     protobuf_c_message_unpack (&raftoral__engine__standalone_operation__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__standalone_operation__free_unpacked
+                     (Raftoral__Engine__StandaloneOperation *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__standalone_operation__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor raftoral__engine__start_standalone_activity__field_descriptors[2] =
 {
   {
@@ -467,7 +692,7 @@ const ProtobufCMessageDescriptor raftoral__engine__standalone_activity__cancella
   (ProtobufCMessageInit) raftoral__engine__standalone_activity__cancellation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__standalone_activity__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__standalone_activity__field_descriptors[7] =
 {
   {
     "first_delay_milliseconds",
@@ -541,6 +766,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__standalone_activity__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "nexus_context",
+    95,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StandaloneActivity, nexus_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__standalone_activity__field_indices_by_name[] = {
   5,   /* field[5] = attached_links */
@@ -549,11 +786,13 @@ static const unsigned raftoral__engine__standalone_activity__field_indices_by_na
   0,   /* field[0] = first_delay_milliseconds */
   1,   /* field[1] = heartbeat_count */
   2,   /* field[2] = heartbeat_milliseconds */
+  6,   /* field[6] = nexus_context */
 };
-static const ProtobufCIntRange raftoral__engine__standalone_activity__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__standalone_activity__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 95, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__standalone_activity__descriptor =
 {
@@ -563,10 +802,278 @@ const ProtobufCMessageDescriptor raftoral__engine__standalone_activity__descript
   "Raftoral__Engine__StandaloneActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StandaloneActivity),
-  6,
+  7,
   raftoral__engine__standalone_activity__field_descriptors,
   raftoral__engine__standalone_activity__field_indices_by_name,
-  1,  raftoral__engine__standalone_activity__number_ranges,
+  2,  raftoral__engine__standalone_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__standalone_activity__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__start_standalone_operation__field_descriptors[2] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartStandaloneOperation, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartStandaloneOperation, request),
+    &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__start_standalone_operation__field_indices_by_name[] = {
+  1,   /* field[1] = request */
+  0,   /* field[0] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__start_standalone_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__start_standalone_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StartStandaloneOperation",
+  "StartStandaloneOperation",
+  "Raftoral__Engine__StartStandaloneOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StartStandaloneOperation),
+  2,
+  raftoral__engine__start_standalone_operation__field_descriptors,
+  raftoral__engine__start_standalone_operation__field_indices_by_name,
+  1,  raftoral__engine__start_standalone_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__start_standalone_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__cancel_standalone_operation__field_descriptors[1] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__CancelStandaloneOperation, request),
+    &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__cancel_standalone_operation__field_indices_by_name[] = {
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__cancel_standalone_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__cancel_standalone_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.CancelStandaloneOperation",
+  "CancelStandaloneOperation",
+  "Raftoral__Engine__CancelStandaloneOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__CancelStandaloneOperation),
+  1,
+  raftoral__engine__cancel_standalone_operation__field_descriptors,
+  raftoral__engine__cancel_standalone_operation__field_indices_by_name,
+  1,  raftoral__engine__cancel_standalone_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__cancel_standalone_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__terminate_standalone_operation__field_descriptors[1] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TerminateStandaloneOperation, request),
+    &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__terminate_standalone_operation__field_indices_by_name[] = {
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__terminate_standalone_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__terminate_standalone_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.TerminateStandaloneOperation",
+  "TerminateStandaloneOperation",
+  "Raftoral__Engine__TerminateStandaloneOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__TerminateStandaloneOperation),
+  1,
+  raftoral__engine__terminate_standalone_operation__field_descriptors,
+  raftoral__engine__terminate_standalone_operation__field_indices_by_name,
+  1,  raftoral__engine__terminate_standalone_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__terminate_standalone_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__delete_standalone_operation__field_descriptors[1] =
+{
+  {
+    "request",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__DeleteStandaloneOperation, request),
+    &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__delete_standalone_operation__field_indices_by_name[] = {
+  0,   /* field[0] = request */
+};
+static const ProtobufCIntRange raftoral__engine__delete_standalone_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__delete_standalone_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.DeleteStandaloneOperation",
+  "DeleteStandaloneOperation",
+  "Raftoral__Engine__DeleteStandaloneOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__DeleteStandaloneOperation),
+  1,
+  raftoral__engine__delete_standalone_operation__field_descriptors,
+  raftoral__engine__delete_standalone_operation__field_indices_by_name,
+  1,  raftoral__engine__delete_standalone_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__delete_standalone_operation__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__standalone_operation__field_descriptors[6] =
+{
+  {
+    "identity",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StandaloneOperation, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_request_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StandaloneOperation, cancel_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cancel_reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StandaloneOperation, cancel_reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "terminate_request_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StandaloneOperation, terminate_request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "links",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_BYTES,
+    offsetof(Raftoral__Engine__StandaloneOperation, n_links),
+    offsetof(Raftoral__Engine__StandaloneOperation, links),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ended",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__StandaloneOperation, n_ended),
+    offsetof(Raftoral__Engine__StandaloneOperation, ended),
+    &raftoral__engine__pending_operation__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__standalone_operation__field_indices_by_name[] = {
+  2,   /* field[2] = cancel_reason */
+  1,   /* field[1] = cancel_request_id */
+  5,   /* field[5] = ended */
+  0,   /* field[0] = identity */
+  4,   /* field[4] = links */
+  3,   /* field[3] = terminate_request_id */
+};
+static const ProtobufCIntRange raftoral__engine__standalone_operation__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__standalone_operation__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.StandaloneOperation",
+  "StandaloneOperation",
+  "Raftoral__Engine__StandaloneOperation",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__StandaloneOperation),
+  6,
+  raftoral__engine__standalone_operation__field_descriptors,
+  raftoral__engine__standalone_operation__field_indices_by_name,
+  1,  raftoral__engine__standalone_operation__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__standalone_operation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -463,7 +463,7 @@ const ProtobufCMessageDescriptor temporal__api__update__v1__meta__descriptor =
   (ProtobufCMessageInit) temporal__api__update__v1__meta__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_descriptors[6] =
 {
   {
     "meta",
@@ -502,6 +502,18 @@ static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "completion_callbacks",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Temporal__Api__Update__V1__Request, n_completion_callbacks),
+    offsetof(Temporal__Api__Update__V1__Request, completion_callbacks),
+    &temporal__api__common__v1__callback__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "links",
     5,
     PROTOBUF_C_LABEL_REPEATED,
@@ -513,18 +525,31 @@ static const ProtobufCFieldDescriptor temporal__api__update__v1__request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Update__V1__Request, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__update__v1__request__field_indices_by_name[] = {
+  3,   /* field[3] = completion_callbacks */
   1,   /* field[1] = input */
-  3,   /* field[3] = links */
+  4,   /* field[4] = links */
   0,   /* field[0] = meta */
+  5,   /* field[5] = propagated_nexus_serialization_context */
   2,   /* field[2] = request_id */
 };
-static const ProtobufCIntRange temporal__api__update__v1__request__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__update__v1__request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 5, 3 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor temporal__api__update__v1__request__descriptor =
 {
@@ -534,10 +559,10 @@ const ProtobufCMessageDescriptor temporal__api__update__v1__request__descriptor 
   "Temporal__Api__Update__V1__Request",
   "temporal.api.update.v1",
   sizeof(Temporal__Api__Update__V1__Request),
-  4,
+  6,
   temporal__api__update__v1__request__field_descriptors,
   temporal__api__update__v1__request__field_indices_by_name,
-  2,  temporal__api__update__v1__request__number_ranges,
+  1,  temporal__api__update__v1__request__number_ranges,
   (ProtobufCMessageInit) temporal__api__update__v1__request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -9373,7 +9373,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[19] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[20] =
 {
   {
     "task_token",
@@ -9603,6 +9603,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name[] = {
   5,   /* field[5] = activity_id */
@@ -9615,6 +9627,7 @@ static const unsigned temporal__api__workflowservice__v1__poll_activity_task_que
   15,   /* field[15] = heartbeat_timeout */
   7,   /* field[7] = input */
   17,   /* field[17] = priority */
+  19,   /* field[19] = propagated_nexus_serialization_context */
   16,   /* field[16] = retry_policy */
   13,   /* field[13] = schedule_to_close_timeout */
   9,   /* field[9] = scheduled_time */
@@ -9625,11 +9638,12 @@ static const unsigned temporal__api__workflowservice__v1__poll_activity_task_que
   1,   /* field[1] = workflow_namespace */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 19, 17 },
-  { 0, 19 }
+  { 23, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor =
 {
@@ -9639,10 +9653,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse),
-  19,
+  20,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name,
-  2,  temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges,
+  3,  temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -14041,7 +14055,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_work
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__update_workflow_execution_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors[5] =
 {
   {
     "update_ref",
@@ -14091,17 +14105,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__update
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__update_workflow_execution_response__field_indices_by_name[] = {
   3,   /* field[3] = link */
   1,   /* field[1] = outcome */
+  4,   /* field[4] = propagated_nexus_serialization_context */
   2,   /* field[2] = stage */
   0,   /* field[0] = update_ref */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__update_workflow_execution_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor =
 {
@@ -14111,7 +14138,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__update_work
   "Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse),
-  4,
+  5,
   temporal__api__workflowservice__v1__update_workflow_execution_response__field_descriptors,
   temporal__api__workflowservice__v1__update_workflow_execution_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__update_workflow_execution_response__number_ranges,
@@ -14195,7 +14222,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_execution_update_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_execution_update_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_execution_update_response__field_descriptors[4] =
 {
   {
     "outcome",
@@ -14233,16 +14260,29 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "propagated_nexus_serialization_context",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse, propagated_nexus_serialization_context),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_workflow_execution_update_response__field_indices_by_name[] = {
   0,   /* field[0] = outcome */
+  3,   /* field[3] = propagated_nexus_serialization_context */
   1,   /* field[1] = stage */
   2,   /* field[2] = update_ref */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_execution_update_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor =
 {
@@ -14252,7 +14292,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   "Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse),
-  3,
+  4,
   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_workflow_execution_update_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__poll_workflow_execution_update_response__number_ranges,
@@ -17173,7 +17213,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__count_worke
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__count_workers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[94] =
+static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workflow_service__method_descriptors[102] =
 {
   { "GetSystemInfo", &temporal__api__workflowservice__v1__get_system_info_request__descriptor, &temporal__api__workflowservice__v1__get_system_info_response__descriptor },
   { "GetClusterInfo", &temporal__api__workflowservice__v1__get_cluster_info_request__descriptor, &temporal__api__workflowservice__v1__get_cluster_info_response__descriptor },
@@ -17206,6 +17246,14 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "ScanWorkflowExecutions", &temporal__api__workflowservice__v1__scan_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__scan_workflow_executions_response__descriptor },
   { "GetSearchAttributes", &temporal__api__workflowservice__v1__get_search_attributes_request__descriptor, &temporal__api__workflowservice__v1__get_search_attributes_response__descriptor },
   { "CountWorkflowExecutions", &temporal__api__workflowservice__v1__count_workflow_executions_request__descriptor, &temporal__api__workflowservice__v1__count_workflow_executions_response__descriptor },
+  { "StartNexusOperationExecution", &temporal__api__workflowservice__v1__start_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__start_nexus_operation_execution_response__descriptor },
+  { "DescribeNexusOperationExecution", &temporal__api__workflowservice__v1__describe_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__describe_nexus_operation_execution_response__descriptor },
+  { "PollNexusOperationExecution", &temporal__api__workflowservice__v1__poll_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__poll_nexus_operation_execution_response__descriptor },
+  { "ListNexusOperationExecutions", &temporal__api__workflowservice__v1__list_nexus_operation_executions_request__descriptor, &temporal__api__workflowservice__v1__list_nexus_operation_executions_response__descriptor },
+  { "CountNexusOperationExecutions", &temporal__api__workflowservice__v1__count_nexus_operation_executions_request__descriptor, &temporal__api__workflowservice__v1__count_nexus_operation_executions_response__descriptor },
+  { "RequestCancelNexusOperationExecution", &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__request_cancel_nexus_operation_execution_response__descriptor },
+  { "TerminateNexusOperationExecution", &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__terminate_nexus_operation_execution_response__descriptor },
+  { "DeleteNexusOperationExecution", &temporal__api__workflowservice__v1__delete_nexus_operation_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_nexus_operation_execution_response__descriptor },
   { "PollNexusTaskQueue", &temporal__api__workflowservice__v1__poll_nexus_task_queue_request__descriptor, &temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor },
   { "RespondNexusTaskCompleted", &temporal__api__workflowservice__v1__respond_nexus_task_completed_request__descriptor, &temporal__api__workflowservice__v1__respond_nexus_task_completed_response__descriptor },
   { "RespondNexusTaskFailed", &temporal__api__workflowservice__v1__respond_nexus_task_failed_request__descriptor, &temporal__api__workflowservice__v1__respond_nexus_task_failed_response__descriptor },
@@ -17271,100 +17319,108 @@ static const ProtobufCMethodDescriptor temporal__api__workflowservice__v1__workf
   { "DeleteWorkflowExecution", &temporal__api__workflowservice__v1__delete_workflow_execution_request__descriptor, &temporal__api__workflowservice__v1__delete_workflow_execution_response__descriptor },
 };
 const unsigned temporal__api__workflowservice__v1__workflow_service__method_indices_by_name[] = {
-  61,        /* CountActivityExecutions */
-  89,        /* CountSchedules */
-  65,        /* CountWorkers */
+  69,        /* CountActivityExecutions */
+  35,        /* CountNexusOperationExecutions */
+  97,        /* CountSchedules */
+  73,        /* CountWorkers */
   30,        /* CountWorkflowExecutions */
-  82,        /* CreateSchedule */
-  70,        /* CreateWorkerDeployment */
-  77,        /* CreateWorkerDeploymentVersion */
-  64,        /* DeleteActivityExecution */
-  87,        /* DeleteSchedule */
-  73,        /* DeleteWorkerDeployment */
-  79,        /* DeleteWorkerDeploymentVersion */
-  93,        /* DeleteWorkflowExecution */
-  92,        /* DeprecateNamespace */
-  58,        /* DescribeActivityExecution */
-  50,        /* DescribeBatchOperation */
+  90,        /* CreateSchedule */
+  78,        /* CreateWorkerDeployment */
+  85,        /* CreateWorkerDeploymentVersion */
+  72,        /* DeleteActivityExecution */
+  38,        /* DeleteNexusOperationExecution */
+  95,        /* DeleteSchedule */
+  81,        /* DeleteWorkerDeployment */
+  87,        /* DeleteWorkerDeploymentVersion */
+  101,        /* DeleteWorkflowExecution */
+  100,        /* DeprecateNamespace */
+  66,        /* DescribeActivityExecution */
+  58,        /* DescribeBatchOperation */
   2,        /* DescribeNamespace */
-  83,        /* DescribeSchedule */
-  42,        /* DescribeTaskQueue */
-  39,        /* DescribeWorker */
-  71,        /* DescribeWorkerDeployment */
-  78,        /* DescribeWorkerDeploymentVersion */
-  41,        /* DescribeWorkflowExecution */
-  45,        /* ExecuteMultiOperation */
+  32,        /* DescribeNexusOperationExecution */
+  91,        /* DescribeSchedule */
+  50,        /* DescribeTaskQueue */
+  47,        /* DescribeWorker */
+  79,        /* DescribeWorkerDeployment */
+  86,        /* DescribeWorkerDeploymentVersion */
+  49,        /* DescribeWorkflowExecution */
+  53,        /* ExecuteMultiOperation */
   1,        /* GetClusterInfo */
   29,        /* GetSearchAttributes */
   0,        /* GetSystemInfo */
   6,        /* GetWorkflowExecutionHistory */
   7,        /* GetWorkflowExecutionHistoryReverse */
-  60,        /* ListActivityExecutions */
-  51,        /* ListBatchOperations */
+  68,        /* ListActivityExecutions */
+  59,        /* ListBatchOperations */
   27,        /* ListClosedWorkflowExecutions */
   3,        /* ListNamespaces */
+  34,        /* ListNexusOperationExecutions */
   26,        /* ListOpenWorkflowExecutions */
-  86,        /* ListScheduleMatchingTimes */
-  88,        /* ListSchedules */
-  47,        /* ListTaskQueuePartitions */
-  72,        /* ListWorkerDeployments */
-  38,        /* ListWorkers */
+  94,        /* ListScheduleMatchingTimes */
+  96,        /* ListSchedules */
+  55,        /* ListTaskQueuePartitions */
+  80,        /* ListWorkerDeployments */
+  46,        /* ListWorkers */
   25,        /* ListWorkflowExecutions */
-  85,        /* PatchSchedule */
-  66,        /* PauseActivity */
-  53,        /* PauseActivityExecution */
+  93,        /* PatchSchedule */
+  74,        /* PauseActivity */
+  61,        /* PauseActivityExecution */
   23,        /* PauseWorkflowExecution */
-  59,        /* PollActivityExecution */
+  67,        /* PollActivityExecution */
   11,        /* PollActivityTaskQueue */
-  31,        /* PollNexusTaskQueue */
-  44,        /* PollWorkflowExecutionUpdate */
+  33,        /* PollNexusOperationExecution */
+  39,        /* PollNexusTaskQueue */
+  52,        /* PollWorkflowExecutionUpdate */
   8,        /* PollWorkflowTaskQueue */
-  40,        /* QueryWorkflow */
+  48,        /* QueryWorkflow */
   12,        /* RecordActivityTaskHeartbeat */
   13,        /* RecordActivityTaskHeartbeatById */
-  37,        /* RecordWorkerHeartbeat */
-  90,        /* RegisterNamespace */
-  62,        /* RequestCancelActivityExecution */
+  45,        /* RecordWorkerHeartbeat */
+  98,        /* RegisterNamespace */
+  70,        /* RequestCancelActivityExecution */
+  36,        /* RequestCancelNexusOperationExecution */
   20,        /* RequestCancelWorkflowExecution */
-  68,        /* ResetActivity */
-  55,        /* ResetActivityExecution */
-  35,        /* ResetStickyTaskQueue */
-  52,        /* ResetWorkflowExecution */
+  76,        /* ResetActivity */
+  63,        /* ResetActivityExecution */
+  43,        /* ResetStickyTaskQueue */
+  60,        /* ResetWorkflowExecution */
   18,        /* RespondActivityTaskCanceled */
   19,        /* RespondActivityTaskCanceledById */
   14,        /* RespondActivityTaskCompleted */
   15,        /* RespondActivityTaskCompletedById */
   16,        /* RespondActivityTaskFailed */
   17,        /* RespondActivityTaskFailedById */
-  32,        /* RespondNexusTaskCompleted */
-  33,        /* RespondNexusTaskFailed */
-  34,        /* RespondQueryTaskCompleted */
+  40,        /* RespondNexusTaskCompleted */
+  41,        /* RespondNexusTaskFailed */
+  42,        /* RespondQueryTaskCompleted */
   9,        /* RespondWorkflowTaskCompleted */
   10,        /* RespondWorkflowTaskFailed */
   28,        /* ScanWorkflowExecutions */
-  74,        /* SetWorkerDeploymentCurrentVersion */
-  76,        /* SetWorkerDeploymentManager */
-  75,        /* SetWorkerDeploymentRampingVersion */
-  36,        /* ShutdownWorker */
+  82,        /* SetWorkerDeploymentCurrentVersion */
+  84,        /* SetWorkerDeploymentManager */
+  83,        /* SetWorkerDeploymentRampingVersion */
+  44,        /* ShutdownWorker */
   5,        /* SignalWithStartWorkflowExecution */
   21,        /* SignalWorkflowExecution */
-  57,        /* StartActivityExecution */
-  48,        /* StartBatchOperation */
+  65,        /* StartActivityExecution */
+  56,        /* StartBatchOperation */
+  31,        /* StartNexusOperationExecution */
   4,        /* StartWorkflowExecution */
-  49,        /* StopBatchOperation */
-  63,        /* TerminateActivityExecution */
+  57,        /* StopBatchOperation */
+  71,        /* TerminateActivityExecution */
+  37,        /* TerminateNexusOperationExecution */
   22,        /* TerminateWorkflowExecution */
-  67,        /* UnpauseActivity */
-  54,        /* UnpauseActivityExecution */
+  75,        /* UnpauseActivity */
+  62,        /* UnpauseActivityExecution */
   24,        /* UnpauseWorkflowExecution */
-  56,        /* UpdateActivityExecutionOptions */
-  69,        /* UpdateActivityOptions */
-  91,        /* UpdateNamespace */
-  84,        /* UpdateSchedule */
-  46,        /* UpdateTaskQueueConfig */
-  80,        /* UpdateWorkerDeploymentVersionMetadata */
-  43,        /* UpdateWorkflowExecution */
-  81         /* UpdateWorkflowExecutionOptions */
+  64,        /* UpdateActivityExecutionOptions */
+  77,        /* UpdateActivityOptions */
+  99,        /* UpdateNamespace */
+  92,        /* UpdateSchedule */
+  54,        /* UpdateTaskQueueConfig */
+  88,        /* UpdateWorkerDeploymentVersionMetadata */
+  51,        /* UpdateWorkflowExecution */
+  89         /* UpdateWorkflowExecutionOptions */
 };
 const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_service__descriptor =
 {
@@ -17373,7 +17429,7 @@ const ProtobufCServiceDescriptor temporal__api__workflowservice__v1__workflow_se
   "WorkflowService",
   "Temporal__Api__Workflowservice__V1__WorkflowService",
   "temporal.api.workflowservice.v1",
-  94,
+  102,
   temporal__api__workflowservice__v1__workflow_service__method_descriptors,
   temporal__api__workflowservice__v1__workflow_service__method_indices_by_name
 };
@@ -17625,13 +17681,77 @@ void temporal__api__workflowservice__v1__workflow_service__count_workflow_execut
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
   service->invoke(service, 30, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void temporal__api__workflowservice__v1__workflow_service__start_nexus_operation_execution(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse_Closure closure,
+                                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__describe_nexus_operation_execution(ProtobufCService *service,
+                                                                                              const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *input,
+                                                                                              Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse_Closure closure,
+                                                                                              void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__poll_nexus_operation_execution(ProtobufCService *service,
+                                                                                          const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *input,
+                                                                                          Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse_Closure closure,
+                                                                                          void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__list_nexus_operation_executions(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse_Closure closure,
+                                                                                           void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__count_nexus_operation_executions(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse_Closure closure,
+                                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__request_cancel_nexus_operation_execution(ProtobufCService *service,
+                                                                                                    const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *input,
+                                                                                                    Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse_Closure closure,
+                                                                                                    void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__terminate_nexus_operation_execution(ProtobufCService *service,
+                                                                                               const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *input,
+                                                                                               Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse_Closure closure,
+                                                                                               void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void temporal__api__workflowservice__v1__workflow_service__delete_nexus_operation_execution(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse_Closure closure,
+                                                                                            void *closure_data)
+{
+  assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
+  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void temporal__api__workflowservice__v1__workflow_service__poll_nexus_task_queue(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
                                                                                  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 31, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest *input,
@@ -17639,7 +17759,7 @@ void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_co
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 32, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_failed(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__RespondNexusTaskFailedRequest *input,
@@ -17647,7 +17767,7 @@ void temporal__api__workflowservice__v1__workflow_service__respond_nexus_task_fa
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 33, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__respond_query_task_completed(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__RespondQueryTaskCompletedRequest *input,
@@ -17655,7 +17775,7 @@ void temporal__api__workflowservice__v1__workflow_service__respond_query_task_co
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 34, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_queue(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ResetStickyTaskQueueRequest *input,
@@ -17663,7 +17783,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_sticky_task_que
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 35, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__ShutdownWorkerRequest *input,
@@ -17671,7 +17791,7 @@ void temporal__api__workflowservice__v1__workflow_service__shutdown_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 36, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbeat(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__RecordWorkerHeartbeatRequest *input,
@@ -17679,7 +17799,7 @@ void temporal__api__workflowservice__v1__workflow_service__record_worker_heartbe
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 37, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_workers(ProtobufCService *service,
                                                                         const Temporal__Api__Workflowservice__V1__ListWorkersRequest *input,
@@ -17687,7 +17807,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_workers(Protobuf
                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 38, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DescribeWorkerRequest *input,
@@ -17695,7 +17815,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 39, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__query_workflow(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__QueryWorkflowRequest *input,
@@ -17703,7 +17823,7 @@ void temporal__api__workflowservice__v1__workflow_service__query_workflow(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 40, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_workflow_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest *input,
@@ -17711,7 +17831,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_workflow_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 41, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DescribeTaskQueueRequest *input,
@@ -17719,7 +17839,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_task_queue(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 42, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionRequest *input,
@@ -17727,7 +17847,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 43, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_workflow_execution_update(ProtobufCService *service,
                                                                                           const Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest *input,
@@ -17735,7 +17855,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_workflow_executi
                                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 44, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__execute_multi_operation(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ExecuteMultiOperationRequest *input,
@@ -17743,7 +17863,7 @@ void temporal__api__workflowservice__v1__workflow_service__execute_multi_operati
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 45, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_task_queue_config(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__UpdateTaskQueueConfigRequest *input,
@@ -17751,7 +17871,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_task_queue_con
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 46, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_task_queue_partitions(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__ListTaskQueuePartitionsRequest *input,
@@ -17759,7 +17879,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_task_queue_parti
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 47, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__start_batch_operation(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__StartBatchOperationRequest *input,
@@ -17767,7 +17887,7 @@ void temporal__api__workflowservice__v1__workflow_service__start_batch_operation
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 48, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(ProtobufCService *service,
                                                                                 const Temporal__Api__Workflowservice__V1__StopBatchOperationRequest *input,
@@ -17775,7 +17895,7 @@ void temporal__api__workflowservice__v1__workflow_service__stop_batch_operation(
                                                                                 void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 49, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_batch_operation(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__DescribeBatchOperationRequest *input,
@@ -17783,7 +17903,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_batch_operat
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 50, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_batch_operations(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__ListBatchOperationsRequest *input,
@@ -17791,7 +17911,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_batch_operations
                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 51, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetWorkflowExecutionRequest *input,
@@ -17799,7 +17919,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_workflow_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 52, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__PauseActivityExecutionRequest *input,
@@ -17807,7 +17927,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 53, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity_execution(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__UnpauseActivityExecutionRequest *input,
@@ -17815,7 +17935,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity_exec
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 54, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ResetActivityExecutionRequest *input,
@@ -17823,7 +17943,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 55, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateActivityExecutionOptionsRequest *input,
@@ -17831,7 +17951,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 56, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__start_activity_execution(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest *input,
@@ -17839,7 +17959,7 @@ void temporal__api__workflowservice__v1__workflow_service__start_activity_execut
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 57, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_activity_execution(ProtobufCService *service,
                                                                                        const Temporal__Api__Workflowservice__V1__DescribeActivityExecutionRequest *input,
@@ -17847,7 +17967,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_activity_exe
                                                                                        void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 58, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__poll_activity_execution(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest *input,
@@ -17855,7 +17975,7 @@ void temporal__api__workflowservice__v1__workflow_service__poll_activity_executi
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 59, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_activity_executions(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest *input,
@@ -17863,7 +17983,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_activity_executi
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 60, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_activity_executions(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__CountActivityExecutionsRequest *input,
@@ -17871,7 +17991,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_activity_execut
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 61, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__request_cancel_activity_execution(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__RequestCancelActivityExecutionRequest *input,
@@ -17879,7 +17999,7 @@ void temporal__api__workflowservice__v1__workflow_service__request_cancel_activi
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 62, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__terminate_activity_execution(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__TerminateActivityExecutionRequest *input,
@@ -17887,7 +18007,7 @@ void temporal__api__workflowservice__v1__workflow_service__terminate_activity_ex
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 63, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_activity_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteActivityExecutionRequest *input,
@@ -17895,7 +18015,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_activity_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 64, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_workers(ProtobufCService *service,
                                                                          const Temporal__Api__Workflowservice__V1__CountWorkersRequest *input,
@@ -17903,7 +18023,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_workers(Protobu
                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 65, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__pause_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PauseActivityRequest *input,
@@ -17911,7 +18031,7 @@ void temporal__api__workflowservice__v1__workflow_service__pause_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 66, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 74, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__unpause_activity(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UnpauseActivityRequest *input,
@@ -17919,7 +18039,7 @@ void temporal__api__workflowservice__v1__workflow_service__unpause_activity(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 67, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 75, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__reset_activity(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ResetActivityRequest *input,
@@ -17927,7 +18047,7 @@ void temporal__api__workflowservice__v1__workflow_service__reset_activity(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 68, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 76, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_activity_options(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__UpdateActivityOptionsRequest *input,
@@ -17935,7 +18055,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_activity_optio
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 69, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 77, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentRequest *input,
@@ -17943,7 +18063,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_worker_deploym
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 70, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 78, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment(ProtobufCService *service,
                                                                                       const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentRequest *input,
@@ -17951,7 +18071,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker_deplo
                                                                                       void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 71, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 79, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_worker_deployments(ProtobufCService *service,
                                                                                    const Temporal__Api__Workflowservice__V1__ListWorkerDeploymentsRequest *input,
@@ -17959,7 +18079,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_worker_deploymen
                                                                                    void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 72, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 80, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment(ProtobufCService *service,
                                                                                     const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentRequest *input,
@@ -17967,7 +18087,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_worker_deploym
                                                                                     void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 73, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 81, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_current_version(ProtobufCService *service,
                                                                                                  const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentCurrentVersionRequest *input,
@@ -17975,7 +18095,7 @@ void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment
                                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 74, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 82, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_ramping_version(ProtobufCService *service,
                                                                                                  const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentRampingVersionRequest *input,
@@ -17983,7 +18103,7 @@ void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment
                                                                                                  void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 75, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 83, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment_manager(ProtobufCService *service,
                                                                                          const Temporal__Api__Workflowservice__V1__SetWorkerDeploymentManagerRequest *input,
@@ -17991,7 +18111,7 @@ void temporal__api__workflowservice__v1__workflow_service__set_worker_deployment
                                                                                          void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 76, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 84, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_worker_deployment_version(ProtobufCService *service,
                                                                                             const Temporal__Api__Workflowservice__V1__CreateWorkerDeploymentVersionRequest *input,
@@ -17999,7 +18119,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_worker_deploym
                                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 77, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 85, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_worker_deployment_version(ProtobufCService *service,
                                                                                               const Temporal__Api__Workflowservice__V1__DescribeWorkerDeploymentVersionRequest *input,
@@ -18007,7 +18127,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_worker_deplo
                                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 78, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 86, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_worker_deployment_version(ProtobufCService *service,
                                                                                             const Temporal__Api__Workflowservice__V1__DeleteWorkerDeploymentVersionRequest *input,
@@ -18015,7 +18135,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_worker_deploym
                                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 79, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 87, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_worker_deployment_version_metadata(ProtobufCService *service,
                                                                                                      const Temporal__Api__Workflowservice__V1__UpdateWorkerDeploymentVersionMetadataRequest *input,
@@ -18023,7 +18143,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_worker_deploym
                                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 80, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 88, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_workflow_execution_options(ProtobufCService *service,
                                                                                              const Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionOptionsRequest *input,
@@ -18031,7 +18151,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_workflow_execu
                                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 81, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 89, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__create_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CreateScheduleRequest *input,
@@ -18039,7 +18159,7 @@ void temporal__api__workflowservice__v1__workflow_service__create_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 82, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 90, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__describe_schedule(ProtobufCService *service,
                                                                              const Temporal__Api__Workflowservice__V1__DescribeScheduleRequest *input,
@@ -18047,7 +18167,7 @@ void temporal__api__workflowservice__v1__workflow_service__describe_schedule(Pro
                                                                              void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 83, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 91, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__UpdateScheduleRequest *input,
@@ -18055,7 +18175,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 84, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 92, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__patch_schedule(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__PatchScheduleRequest *input,
@@ -18063,7 +18183,7 @@ void temporal__api__workflowservice__v1__workflow_service__patch_schedule(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 85, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 93, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedule_matching_times(ProtobufCService *service,
                                                                                         const Temporal__Api__Workflowservice__V1__ListScheduleMatchingTimesRequest *input,
@@ -18071,7 +18191,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedule_matchin
                                                                                         void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 86, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 94, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_schedule(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__DeleteScheduleRequest *input,
@@ -18079,7 +18199,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_schedule(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 87, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 95, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__list_schedules(ProtobufCService *service,
                                                                           const Temporal__Api__Workflowservice__V1__ListSchedulesRequest *input,
@@ -18087,7 +18207,7 @@ void temporal__api__workflowservice__v1__workflow_service__list_schedules(Protob
                                                                           void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 88, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 96, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__count_schedules(ProtobufCService *service,
                                                                            const Temporal__Api__Workflowservice__V1__CountSchedulesRequest *input,
@@ -18095,7 +18215,7 @@ void temporal__api__workflowservice__v1__workflow_service__count_schedules(Proto
                                                                            void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 89, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 97, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__register_namespace(ProtobufCService *service,
                                                                               const Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest *input,
@@ -18103,7 +18223,7 @@ void temporal__api__workflowservice__v1__workflow_service__register_namespace(Pr
                                                                               void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 90, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 98, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__update_namespace(ProtobufCService *service,
                                                                             const Temporal__Api__Workflowservice__V1__UpdateNamespaceRequest *input,
@@ -18111,7 +18231,7 @@ void temporal__api__workflowservice__v1__workflow_service__update_namespace(Prot
                                                                             void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 91, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 99, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(ProtobufCService *service,
                                                                                const Temporal__Api__Workflowservice__V1__DeprecateNamespaceRequest *input,
@@ -18119,7 +18239,7 @@ void temporal__api__workflowservice__v1__workflow_service__deprecate_namespace(P
                                                                                void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 92, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 100, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execution(ProtobufCService *service,
                                                                                      const Temporal__Api__Workflowservice__V1__DeleteWorkflowExecutionRequest *input,
@@ -18127,7 +18247,7 @@ void temporal__api__workflowservice__v1__workflow_service__delete_workflow_execu
                                                                                      void *closure_data)
 {
   assert(service->descriptor == &temporal__api__workflowservice__v1__workflow_service__descriptor);
-  service->invoke(service, 93, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 101, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                                                  Temporal__Api__Workflowservice__V1__WorkflowService_ServiceDestroy destroy)

@@ -192,10 +192,13 @@ public struct GetOverviewResponse: WireMessage {
     public var stuckActivityCount: UInt64
     /// To URLs, that have failed twice and are tried again.
     public var failingCallbackCount: UInt64
+    /// Likewise, of Nexus operations without a workflow.
+    public var runningOperationCount: UInt64
+    public var stuckOperationCount: UInt64
     /// Of the caller in the namespace: reader, operator or admin.
     public var role: String
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, role: String = "") {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "") {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -214,6 +217,8 @@ public struct GetOverviewResponse: WireMessage {
         self.runningActivityCount = runningActivityCount
         self.stuckActivityCount = stuckActivityCount
         self.failingCallbackCount = failingCallbackCount
+        self.runningOperationCount = runningOperationCount
+        self.stuckOperationCount = stuckOperationCount
         self.role = role
     }
 }
@@ -251,6 +256,8 @@ extension GetOverviewResponse: ProtobufMessage {
             runningActivityCount: raw.pointee.running_activity_count,
             stuckActivityCount: raw.pointee.stuck_activity_count,
             failingCallbackCount: raw.pointee.failing_callback_count,
+            runningOperationCount: raw.pointee.running_operation_count,
+            stuckOperationCount: raw.pointee.stuck_operation_count,
             role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"))
     }
 
@@ -277,6 +284,8 @@ extension GetOverviewResponse: ProtobufMessage {
         raw.pointee.running_activity_count = self.runningActivityCount
         raw.pointee.stuck_activity_count = self.stuckActivityCount
         raw.pointee.failing_callback_count = self.failingCallbackCount
+        raw.pointee.running_operation_count = self.runningOperationCount
+        raw.pointee.stuck_operation_count = self.stuckOperationCount
         raw.pointee.role = writer.text(self.role)
     }
 }
@@ -306,13 +315,15 @@ public struct WorkflowProblem: WireMessage {
     public var attempt: Int32
     /// Of the worker whose task has failed first.
     public var buildID: String
+    /// Its runs are Nexus operations without a workflow, and `query` is for their list.
+    public var isOfOperations: Bool
     /// Its runs are activities without a workflow, and `query` is for their list.
     public var isOfActivities: Bool
     public var workflowID: String
     /// As Temporal's API has it.
     public var runID: String
 
-    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfActivities: Bool = false, workflowID: String = "", runID: String = "") {
+    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfOperations: Bool = false, isOfActivities: Bool = false, workflowID: String = "", runID: String = "") {
         self.reason = reason
         self.namespace = namespace
         self.count = count
@@ -328,6 +339,7 @@ public struct WorkflowProblem: WireMessage {
         self.failureMessage = failureMessage
         self.attempt = attempt
         self.buildID = buildID
+        self.isOfOperations = isOfOperations
         self.isOfActivities = isOfActivities
         self.workflowID = workflowID
         self.runID = runID
@@ -364,6 +376,7 @@ extension WorkflowProblem: ProtobufMessage {
             failureMessage: try FieldReader.text(raw.pointee.failure_message, "raftoral.Problem.failure_message"),
             attempt: raw.pointee.attempt,
             buildID: try FieldReader.text(raw.pointee.build_id, "raftoral.Problem.build_id"),
+            isOfOperations: raw.pointee.is_of_operations != 0,
             isOfActivities: raw.pointee.is_of_activities != 0,
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.Problem.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
@@ -386,6 +399,7 @@ extension WorkflowProblem: ProtobufMessage {
         raw.pointee.failure_message = writer.text(self.failureMessage)
         raw.pointee.attempt = self.attempt
         raw.pointee.build_id = writer.text(self.buildID)
+        raw.pointee.is_of_operations = self.isOfOperations ? 1 : 0
         raw.pointee.is_of_activities = self.isOfActivities ? 1 : 0
         raw.pointee.workflow_id = writer.text(self.workflowID)
         raw.pointee.run_id = writer.text(self.runID)

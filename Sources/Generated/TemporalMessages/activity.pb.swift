@@ -168,8 +168,9 @@ extension Temporal {
         public var totalHeartbeatCount: Int64
         public var startDelay: Temporal.Duration?
         public var executionTime: Temporal.Timestamp?
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, runState: Temporal.PendingActivityState = .unspecified, taskQueue: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, executionDuration: Temporal.Duration? = nil, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, priority: [UInt8] = [], stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], canceledReason: String = "", links: [[UInt8]] = [], totalHeartbeatCount: Int64 = 0, startDelay: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil) {
+        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, runState: Temporal.PendingActivityState = .unspecified, taskQueue: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, executionDuration: Temporal.Duration? = nil, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, priority: [UInt8] = [], stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], canceledReason: String = "", links: [[UInt8]] = [], totalHeartbeatCount: Int64 = 0, startDelay: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.activityID = activityID
             self.runID = runID
             self.activityType = activityType
@@ -204,6 +205,7 @@ extension Temporal {
             self.totalHeartbeatCount = totalHeartbeatCount
             self.startDelay = startDelay
             self.executionTime = executionTime
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -256,7 +258,8 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             totalHeartbeatCount: raw.pointee.total_heartbeat_count,
             startDelay: try FieldReader.message(raw.pointee.start_delay),
-            executionTime: try FieldReader.message(raw.pointee.execution_time))
+            executionTime: try FieldReader.message(raw.pointee.execution_time),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -295,6 +298,7 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
         raw.pointee.total_heartbeat_count = self.totalHeartbeatCount
         raw.pointee.start_delay = writer.message(self.startDelay)
         raw.pointee.execution_time = writer.message(self.executionTime)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -368,5 +372,108 @@ extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
         raw.pointee.state_transition_count = self.stateTransitionCount
         raw.pointee.execution_duration = writer.message(self.executionDuration)
         raw.pointee.execution_time = writer.message(self.executionTime)
+    }
+}
+
+extension Temporal {
+    public struct ActivityCallbackInfo: ComparedByEncoding {
+        public var trigger: Temporal.ActivityCallbackInfo.Trigger?
+        public var info: Temporal.CallbackProgress?
+
+        public init(trigger: Temporal.ActivityCallbackInfo.Trigger? = nil, info: Temporal.CallbackProgress? = nil) {
+            self.trigger = trigger
+            self.info = info
+        }
+    }
+}
+
+extension Temporal.ActivityCallbackInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Activity__V1__CallbackInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__callback_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.activity.v1.CallbackInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__activity__v1__callback_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            trigger: try FieldReader.message(raw.pointee.trigger),
+            info: try FieldReader.message(raw.pointee.info))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.trigger = writer.message(self.trigger)
+        raw.pointee.info = writer.message(self.info)
+    }
+}
+
+extension Temporal.ActivityCallbackInfo {
+    public struct ActivityClosed: Equatable, Sendable {
+        public init() {
+        }
+    }
+}
+
+extension Temporal.ActivityCallbackInfo.ActivityClosed: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Activity__V1__CallbackInfo__ActivityClosed
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__callback_info__activity_closed__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    }
+}
+
+extension Temporal.ActivityCallbackInfo {
+    public struct Trigger: Equatable, Sendable {
+        public var variant: Variant?
+
+        public init(variant: Variant? = nil) {
+            self.variant = variant
+        }
+    }
+}
+
+extension Temporal.ActivityCallbackInfo.Trigger {
+    public enum Variant: Equatable, Sendable {
+        case activityClosed(Temporal.ActivityCallbackInfo.ActivityClosed)
+    }
+}
+
+extension Temporal.ActivityCallbackInfo.Trigger: ProtobufMapped {
+    public typealias Raw = Temporal__Api__Activity__V1__CallbackInfo__Trigger
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__activity__v1__callback_info__trigger__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            variant: try Variant.load(raw))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        self.variant?.store(in: raw, writer)
+    }
+}
+
+extension Temporal.ActivityCallbackInfo.Trigger.Variant {
+    static func load(_ raw: UnsafeMutablePointer<Temporal.ActivityCallbackInfo.Trigger.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.variant_case.rawValue {
+        case 1: .activityClosed(try FieldReader.present(raw.pointee.activity_closed, "temporal.api.activity.v1.CallbackInfo.Trigger.activity_closed"))
+        default: nil
+        }
+    }
+
+    func store(in raw: UnsafeMutablePointer<Temporal.ActivityCallbackInfo.Trigger.Raw>, _ writer: FieldWriter) {
+        switch self {
+        case .activityClosed(let value):
+            raw.pointee.variant_case.rawValue = 1
+            raw.pointee.activity_closed = writer.present(value)
+        }
     }
 }

@@ -25,11 +25,13 @@ extension Temporal {
         public var header: [UInt8]
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
+        public var completionCallbacks: [Temporal.Callback]
         public var links: [[UInt8]]
         public var onConflictOptions: Temporal.OnConflictOptions?
         public var startDelay: Temporal.Duration?
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(namespace: String = "", requestID: String = "", activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, input: [UInt8] = [], idReusePolicy: Temporal.ActivityIdReusePolicy = .unspecified, idConflictPolicy: Temporal.ActivityIdConflictPolicy = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, startDelay: Temporal.Duration? = nil) {
+        public init(namespace: String = "", requestID: String = "", activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, input: [UInt8] = [], idReusePolicy: Temporal.ActivityIdReusePolicy = .unspecified, idConflictPolicy: Temporal.ActivityIdConflictPolicy = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, startDelay: Temporal.Duration? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.namespace = namespace
             self.requestID = requestID
             self.activityID = activityID
@@ -47,9 +49,11 @@ extension Temporal {
             self.header = header
             self.userMetadata = userMetadata
             self.priority = priority
+            self.completionCallbacks = completionCallbacks
             self.links = links
             self.onConflictOptions = onConflictOptions
             self.startDelay = startDelay
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -86,9 +90,11 @@ extension Temporal.StartActivityExecutionRequest: ProtobufMessage {
             header: FieldReader.bytes(raw.pointee.header),
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
             priority: FieldReader.bytes(raw.pointee.priority),
+            completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartActivityExecutionRequest.completion_callbacks") },
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
             onConflictOptions: try FieldReader.message(raw.pointee.on_conflict_options),
-            startDelay: try FieldReader.message(raw.pointee.start_delay))
+            startDelay: try FieldReader.message(raw.pointee.start_delay),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -109,10 +115,13 @@ extension Temporal.StartActivityExecutionRequest: ProtobufMessage {
         raw.pointee.header = writer.bytes(self.header)
         raw.pointee.user_metadata = writer.bytes(self.userMetadata)
         raw.pointee.priority = writer.bytes(self.priority)
+        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
+        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
         raw.pointee.n_links = self.links.count
         raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
         raw.pointee.on_conflict_options = writer.message(self.onConflictOptions)
         raw.pointee.start_delay = writer.message(self.startDelay)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -225,13 +234,15 @@ extension Temporal {
         public var input: [UInt8]
         public var outcome: Temporal.ActivityExecutionOutcome?
         public var longPollToken: [UInt8]
+        public var callbacks: [Temporal.ActivityCallbackInfo]
 
-        public init(runID: String = "", info: Temporal.ActivityExecutionInfo? = nil, input: [UInt8] = [], outcome: Temporal.ActivityExecutionOutcome? = nil, longPollToken: [UInt8] = []) {
+        public init(runID: String = "", info: Temporal.ActivityExecutionInfo? = nil, input: [UInt8] = [], outcome: Temporal.ActivityExecutionOutcome? = nil, longPollToken: [UInt8] = [], callbacks: [Temporal.ActivityCallbackInfo] = []) {
             self.runID = runID
             self.info = info
             self.input = input
             self.outcome = outcome
             self.longPollToken = longPollToken
+            self.callbacks = callbacks
         }
     }
 }
@@ -255,7 +266,8 @@ extension Temporal.DescribeActivityExecutionResponse: ProtobufMessage {
             info: try FieldReader.message(raw.pointee.info),
             input: FieldReader.bytes(raw.pointee.input),
             outcome: try FieldReader.message(raw.pointee.outcome),
-            longPollToken: FieldReader.bytes(raw.pointee.long_poll_token))
+            longPollToken: FieldReader.bytes(raw.pointee.long_poll_token),
+            callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeActivityExecutionResponse.callbacks") })
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -264,6 +276,8 @@ extension Temporal.DescribeActivityExecutionResponse: ProtobufMessage {
         raw.pointee.input = writer.bytes(self.input)
         raw.pointee.outcome = writer.message(self.outcome)
         raw.pointee.long_poll_token = writer.bytes(self.longPollToken)
+        raw.pointee.n_callbacks = self.callbacks.count
+        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
     }
 }
 
@@ -312,10 +326,12 @@ extension Temporal {
     public struct PollActivityExecutionResponse: ComparedByEncoding {
         public var runID: String
         public var outcome: Temporal.ActivityExecutionOutcome?
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(runID: String = "", outcome: Temporal.ActivityExecutionOutcome? = nil) {
+        public init(runID: String = "", outcome: Temporal.ActivityExecutionOutcome? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.runID = runID
             self.outcome = outcome
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -336,12 +352,14 @@ extension Temporal.PollActivityExecutionResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.PollActivityExecutionResponse.run_id"),
-            outcome: try FieldReader.message(raw.pointee.outcome))
+            outcome: try FieldReader.message(raw.pointee.outcome),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.run_id = writer.text(self.runID)
         raw.pointee.outcome = writer.message(self.outcome)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 

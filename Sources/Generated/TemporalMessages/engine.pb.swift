@@ -122,6 +122,14 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case unpause(ExecutionCommand.Unpause)
     /// Likewise.
+    case startStandaloneOperation(ExecutionCommand.StartStandaloneOperation)
+    /// Likewise.
+    case cancelStandaloneOperation(ExecutionCommand.CancelStandaloneOperation)
+    /// Likewise.
+    case terminateStandaloneOperation(ExecutionCommand.TerminateStandaloneOperation)
+    /// Likewise.
+    case deleteStandaloneOperation(ExecutionCommand.DeleteStandaloneOperation)
+    /// Likewise.
     case putEndpoint(ExecutionCommand.PutEndpoint)
     /// Likewise.
     case deleteEndpoint(ExecutionCommand.DeleteEndpoint)
@@ -211,6 +219,10 @@ extension ExecutionCommand: ProtobufMessage {
         case 37: self = .timeZone(try FieldReader.present(raw.pointee.time_zone, "raftoral.engine.ExecutionCommand.time_zone"))
         case 95: self = .pause(try FieldReader.present(raw.pointee.pause, "raftoral.engine.ExecutionCommand.pause"))
         case 96: self = .unpause(try FieldReader.present(raw.pointee.unpause, "raftoral.engine.ExecutionCommand.unpause"))
+        case 110: self = .startStandaloneOperation(try FieldReader.present(raw.pointee.start_standalone_operation, "raftoral.engine.ExecutionCommand.start_standalone_operation"))
+        case 111: self = .cancelStandaloneOperation(try FieldReader.present(raw.pointee.cancel_standalone_operation, "raftoral.engine.ExecutionCommand.cancel_standalone_operation"))
+        case 112: self = .terminateStandaloneOperation(try FieldReader.present(raw.pointee.terminate_standalone_operation, "raftoral.engine.ExecutionCommand.terminate_standalone_operation"))
+        case 113: self = .deleteStandaloneOperation(try FieldReader.present(raw.pointee.delete_standalone_operation, "raftoral.engine.ExecutionCommand.delete_standalone_operation"))
         case 80: self = .putEndpoint(try FieldReader.present(raw.pointee.put_endpoint, "raftoral.engine.ExecutionCommand.put_endpoint"))
         case 81: self = .deleteEndpoint(try FieldReader.present(raw.pointee.delete_endpoint, "raftoral.engine.ExecutionCommand.delete_endpoint"))
         case 82: self = .endNexusAttempt(try FieldReader.present(raw.pointee.end_nexus_attempt, "raftoral.engine.ExecutionCommand.end_nexus_attempt"))
@@ -351,6 +363,18 @@ extension ExecutionCommand: ProtobufMessage {
         case .unpause(let value):
             raw.pointee.command_case.rawValue = 96
             raw.pointee.unpause = writer.present(value)
+        case .startStandaloneOperation(let value):
+            raw.pointee.command_case.rawValue = 110
+            raw.pointee.start_standalone_operation = writer.present(value)
+        case .cancelStandaloneOperation(let value):
+            raw.pointee.command_case.rawValue = 111
+            raw.pointee.cancel_standalone_operation = writer.present(value)
+        case .terminateStandaloneOperation(let value):
+            raw.pointee.command_case.rawValue = 112
+            raw.pointee.terminate_standalone_operation = writer.present(value)
+        case .deleteStandaloneOperation(let value):
+            raw.pointee.command_case.rawValue = 113
+            raw.pointee.delete_standalone_operation = writer.present(value)
         case .putEndpoint(let value):
             raw.pointee.command_case.rawValue = 80
             raw.pointee.put_endpoint = writer.present(value)
@@ -2704,6 +2728,7 @@ extension ExecutionState {
 extension ExecutionState {
     public indirect enum Standalone: Equatable, Sendable {
         case activity(StandaloneActivity)
+        case operation(StandaloneOperation)
     }
 }
 
@@ -2869,6 +2894,7 @@ extension ExecutionState.Standalone {
     static func load(_ raw: UnsafeMutablePointer<ExecutionState.Raw>) throws(DecodingFailure) -> Self? {
         switch raw.pointee.standalone_case.rawValue {
         case 70: .activity(try FieldReader.present(raw.pointee.activity, "raftoral.engine.ExecutionState.activity"))
+        case 110: .operation(try FieldReader.present(raw.pointee.operation, "raftoral.engine.ExecutionState.operation"))
         default: nil
         }
     }
@@ -2878,6 +2904,9 @@ extension ExecutionState.Standalone {
         case .activity(let value):
             raw.pointee.standalone_case.rawValue = 70
             raw.pointee.activity = writer.present(value)
+        case .operation(let value):
+            raw.pointee.standalone_case.rawValue = 110
+            raw.pointee.operation = writer.present(value)
         }
     }
 }
@@ -3380,8 +3409,12 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var isSuspect: Bool
     /// Of the tasks that it came with, and that failed or timed out.
     public var failedTaskCount: Int32
+    /// Until it is accepted: further requests with its id, of which only the request ids and the callbacks are kept.
+    public var attachedRequests: [Temporal.Request]
+    /// Temporal.api.nexus.v1.PropagatedSerializationContext.
+    public var nexusContext: [UInt8]
 
-    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false, failedTaskCount: Int32 = 0) {
+    public init(updateID: String = "", admittedIndex: LogIndex = 0, request: Temporal.Request? = nil, acceptedEventID: Int64 = 0, completedEventID: Int64 = 0, admittedEventID: Int64 = 0, isSuspect: Bool = false, failedTaskCount: Int32 = 0, attachedRequests: [Temporal.Request] = [], nexusContext: [UInt8] = []) {
         self.updateID = updateID
         self.admittedIndex = admittedIndex
         self.request = request
@@ -3390,6 +3423,8 @@ public struct WorkflowUpdate: ComparedByEncoding {
         self.admittedEventID = admittedEventID
         self.isSuspect = isSuspect
         self.failedTaskCount = failedTaskCount
+        self.attachedRequests = attachedRequests
+        self.nexusContext = nexusContext
     }
 }
 
@@ -3415,7 +3450,9 @@ extension WorkflowUpdate: ProtobufMessage {
             completedEventID: raw.pointee.completed_event_id,
             admittedEventID: raw.pointee.admitted_event_id,
             isSuspect: raw.pointee.suspect != 0,
-            failedTaskCount: raw.pointee.failed_task_count)
+            failedTaskCount: raw.pointee.failed_task_count,
+            attachedRequests: try FieldReader.list(raw.pointee.n_attached_requests, raw.pointee.attached_requests) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.WorkflowUpdate.attached_requests") },
+            nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -3427,6 +3464,9 @@ extension WorkflowUpdate: ProtobufMessage {
         raw.pointee.admitted_event_id = self.admittedEventID
         raw.pointee.suspect = self.isSuspect ? 1 : 0
         raw.pointee.failed_task_count = self.failedTaskCount
+        raw.pointee.n_attached_requests = self.attachedRequests.count
+        raw.pointee.attached_requests = writer.list(self.attachedRequests) { element in writer.present(element) }
+        raw.pointee.nexus_context = writer.bytes(self.nexusContext)
     }
 }
 

@@ -2022,3 +2022,130 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum NexusOperationExecutionStatus: ProtobufEnum {
+        case unspecified
+        case running
+        case completed
+        case failed
+        case canceled
+        case terminated
+        case timedOut
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .running
+            case 2: self = .completed
+            case 3: self = .failed
+            case 4: self = .canceled
+            case 5: self = .terminated
+            case 6: self = .timedOut
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .running: 1
+            case .completed: 2
+            case .failed: 3
+            case .canceled: 4
+            case .terminated: 5
+            case .timedOut: 6
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum NexusOperationWaitStage: ProtobufEnum {
+        case unspecified
+        case started
+        case closed
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .started
+            case 2: self = .closed
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .started: 1
+            case .closed: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum NexusOperationIdReusePolicy: ProtobufEnum {
+        case unspecified
+        case allowDuplicate
+        case allowDuplicateFailedOnly
+        case rejectDuplicate
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .allowDuplicate
+            case 2: self = .allowDuplicateFailedOnly
+            case 3: self = .rejectDuplicate
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .allowDuplicate: 1
+            case .allowDuplicateFailedOnly: 2
+            case .rejectDuplicate: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}
+
+extension Temporal {
+    public enum NexusOperationIdConflictPolicy: ProtobufEnum {
+        case unspecified
+        case fail
+        case useExisting
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .fail
+            case 2: self = .useExisting
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .fail: 1
+            case .useExisting: 2
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

@@ -82,11 +82,13 @@ extension Temporal.NamespaceInfo {
         public var workflowPause: Bool
         public var standaloneActivities: Bool
         public var workerPollCompleteOnShutdown: Bool
+        public var standaloneNexusOperation: Bool
+        public var workflowUpdateCallbacks: Bool
         public var standaloneActivityStartDelay: Bool
         public var standaloneActivityBatchOperations: Bool
         public var standaloneActivityOperatorCommands: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, standaloneNexusOperation: Bool = false, workflowUpdateCallbacks: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
@@ -95,6 +97,8 @@ extension Temporal.NamespaceInfo {
             self.workflowPause = workflowPause
             self.standaloneActivities = standaloneActivities
             self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
+            self.standaloneNexusOperation = standaloneNexusOperation
+            self.workflowUpdateCallbacks = workflowUpdateCallbacks
             self.standaloneActivityStartDelay = standaloneActivityStartDelay
             self.standaloneActivityBatchOperations = standaloneActivityBatchOperations
             self.standaloneActivityOperatorCommands = standaloneActivityOperatorCommands
@@ -116,6 +120,8 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             workflowPause: raw.pointee.workflow_pause != 0,
             standaloneActivities: raw.pointee.standalone_activities != 0,
             workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0,
+            standaloneNexusOperation: raw.pointee.standalone_nexus_operation != 0,
+            workflowUpdateCallbacks: raw.pointee.workflow_update_callbacks != 0,
             standaloneActivityStartDelay: raw.pointee.standalone_activity_start_delay != 0,
             standaloneActivityBatchOperations: raw.pointee.standalone_activity_batch_operations != 0,
             standaloneActivityOperatorCommands: raw.pointee.standalone_activity_operator_commands != 0)
@@ -130,6 +136,8 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         raw.pointee.workflow_pause = self.workflowPause ? 1 : 0
         raw.pointee.standalone_activities = self.standaloneActivities ? 1 : 0
         raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
+        raw.pointee.standalone_nexus_operation = self.standaloneNexusOperation ? 1 : 0
+        raw.pointee.workflow_update_callbacks = self.workflowUpdateCallbacks ? 1 : 0
         raw.pointee.standalone_activity_start_delay = self.standaloneActivityStartDelay ? 1 : 0
         raw.pointee.standalone_activity_batch_operations = self.standaloneActivityBatchOperations ? 1 : 0
         raw.pointee.standalone_activity_operator_commands = self.standaloneActivityOperatorCommands ? 1 : 0

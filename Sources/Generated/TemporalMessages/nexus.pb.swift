@@ -806,3 +806,313 @@ extension Temporal.EndpointTarget.External: ProtobufMapped {
         raw.pointee.url = writer.text(self.url)
     }
 }
+
+extension Temporal {
+    public struct PropagatedSerializationContext: ComparedByEncoding {
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+
+        public init(endpoint: String = "", service: String = "", operation: String = "") {
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+        }
+    }
+}
+
+extension Temporal.PropagatedSerializationContext: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Nexus__V1__PropagatedSerializationContext
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__nexus__v1__propagated_serialization_context__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.nexus.v1.PropagatedSerializationContext" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__nexus__v1__propagated_serialization_context__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.nexus.v1.PropagatedSerializationContext.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.nexus.v1.PropagatedSerializationContext.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.nexus.v1.PropagatedSerializationContext.operation"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationExecutionCancellationInfo: ComparedByEncoding {
+        public var requestedTime: Temporal.Timestamp?
+        public var state: Temporal.NexusOperationCancellationState
+        public var attempt: Int32
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptFailure: [UInt8]
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var reason: String
+
+        public init(requestedTime: Temporal.Timestamp? = nil, state: Temporal.NexusOperationCancellationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, reason: String = "") {
+            self.requestedTime = requestedTime
+            self.state = state
+            self.attempt = attempt
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.lastAttemptFailure = lastAttemptFailure
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+            self.reason = reason
+        }
+    }
+}
+
+extension Temporal.NexusOperationExecutionCancellationInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.nexus.v1.NexusOperationExecutionCancellationInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestedTime: try FieldReader.message(raw.pointee.requested_time),
+            state: Temporal.NexusOperationCancellationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            attempt: raw.pointee.attempt,
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            lastAttemptFailure: FieldReader.bytes(raw.pointee.last_attempt_failure),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
+            reason: try FieldReader.text(raw.pointee.reason, "temporal.api.nexus.v1.NexusOperationExecutionCancellationInfo.reason"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.requested_time = writer.message(self.requestedTime)
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.attempt = self.attempt
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+        raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationExecutionInfo: ComparedByEncoding {
+        public var operationID: String
+        public var runID: String
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var status: Temporal.NexusOperationExecutionStatus
+        public var state: Temporal.PendingNexusOperationState
+        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var scheduleToStartTimeout: Temporal.Duration?
+        public var startToCloseTimeout: Temporal.Duration?
+        public var attempt: Int32
+        public var scheduleTime: Temporal.Timestamp?
+        public var expirationTime: Temporal.Timestamp?
+        public var closeTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptFailure: [UInt8]
+        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var executionDuration: Temporal.Duration?
+        public var cancellationInfo: Temporal.NexusOperationExecutionCancellationInfo?
+        public var requestID: String
+        public var operationToken: String
+        public var stateTransitionCount: Int64
+        public var searchAttributes: Temporal.SearchAttributes?
+        public var nexusHeader: [String: String]
+        public var userMetadata: [UInt8]
+        public var links: [[UInt8]]
+        public var identity: String
+
+        public init(operationID: String = "", runID: String = "", endpoint: String = "", service: String = "", operation: String = "", status: Temporal.NexusOperationExecutionStatus = .unspecified, state: Temporal.PendingNexusOperationState = .unspecified, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, attempt: Int32 = 0, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, executionDuration: Temporal.Duration? = nil, cancellationInfo: Temporal.NexusOperationExecutionCancellationInfo? = nil, requestID: String = "", operationToken: String = "", stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, nexusHeader: [String: String] = [:], userMetadata: [UInt8] = [], links: [[UInt8]] = [], identity: String = "") {
+            self.operationID = operationID
+            self.runID = runID
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.status = status
+            self.state = state
+            self.scheduleToCloseTimeout = scheduleToCloseTimeout
+            self.scheduleToStartTimeout = scheduleToStartTimeout
+            self.startToCloseTimeout = startToCloseTimeout
+            self.attempt = attempt
+            self.scheduleTime = scheduleTime
+            self.expirationTime = expirationTime
+            self.closeTime = closeTime
+            self.lastAttemptCompleteTime = lastAttemptCompleteTime
+            self.lastAttemptFailure = lastAttemptFailure
+            self.nextAttemptScheduleTime = nextAttemptScheduleTime
+            self.executionDuration = executionDuration
+            self.cancellationInfo = cancellationInfo
+            self.requestID = requestID
+            self.operationToken = operationToken
+            self.stateTransitionCount = stateTransitionCount
+            self.searchAttributes = searchAttributes
+            self.nexusHeader = nexusHeader
+            self.userMetadata = userMetadata
+            self.links = links
+            self.identity = identity
+        }
+    }
+}
+
+extension Temporal.NexusOperationExecutionInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Nexus__V1__NexusOperationExecutionInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__nexus__v1__nexus_operation_execution_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.nexus.v1.NexusOperationExecutionInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__nexus__v1__nexus_operation_execution_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.nexus.v1.NexusOperationExecutionInfo.operation_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.nexus.v1.NexusOperationExecutionInfo.run_id"),
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.nexus.v1.NexusOperationExecutionInfo.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.nexus.v1.NexusOperationExecutionInfo.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.nexus.v1.NexusOperationExecutionInfo.operation"),
+            status: Temporal.NexusOperationExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
+            state: Temporal.PendingNexusOperationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
+            scheduleToCloseTimeout: try FieldReader.message(raw.pointee.schedule_to_close_timeout),
+            scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout),
+            startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout),
+            attempt: raw.pointee.attempt,
+            scheduleTime: try FieldReader.message(raw.pointee.schedule_time),
+            expirationTime: try FieldReader.message(raw.pointee.expiration_time),
+            closeTime: try FieldReader.message(raw.pointee.close_time),
+            lastAttemptCompleteTime: try FieldReader.message(raw.pointee.last_attempt_complete_time),
+            lastAttemptFailure: FieldReader.bytes(raw.pointee.last_attempt_failure),
+            nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time),
+            executionDuration: try FieldReader.message(raw.pointee.execution_duration),
+            cancellationInfo: try FieldReader.message(raw.pointee.cancellation_info),
+            requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.nexus.v1.NexusOperationExecutionInfo.request_id"),
+            operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.nexus.v1.NexusOperationExecutionInfo.operation_token"),
+            stateTransitionCount: raw.pointee.state_transition_count,
+            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
+            nexusHeader: try FieldReader.map(raw.pointee.n_nexus_header, raw.pointee.nexus_header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.nexus.v1.NexusOperationExecutionInfo.nexus_header"), try FieldReader.text(entry.pointee.value, "temporal.api.nexus.v1.NexusOperationExecutionInfo.nexus_header")) },
+            userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            identity: try FieldReader.text(raw.pointee.identity, "temporal.api.nexus.v1.NexusOperationExecutionInfo.identity"))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
+        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+        raw.pointee.attempt = self.attempt
+        raw.pointee.schedule_time = writer.message(self.scheduleTime)
+        raw.pointee.expiration_time = writer.message(self.expirationTime)
+        raw.pointee.close_time = writer.message(self.closeTime)
+        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
+        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
+        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+        raw.pointee.execution_duration = writer.message(self.executionDuration)
+        raw.pointee.cancellation_info = writer.message(self.cancellationInfo)
+        raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.operation_token = writer.text(self.operationToken)
+        raw.pointee.state_transition_count = self.stateTransitionCount
+        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+        raw.pointee.n_nexus_header = self.nexusHeader.count
+        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.identity = writer.text(self.identity)
+    }
+}
+
+extension Temporal {
+    public struct NexusOperationExecutionListInfo: ComparedByEncoding {
+        public var operationID: String
+        public var runID: String
+        public var endpoint: String
+        public var service: String
+        public var operation: String
+        public var scheduleTime: Temporal.Timestamp?
+        public var closeTime: Temporal.Timestamp?
+        public var status: Temporal.NexusOperationExecutionStatus
+        public var searchAttributes: Temporal.SearchAttributes?
+        public var stateTransitionCount: Int64
+        public var executionDuration: Temporal.Duration?
+
+        public init(operationID: String = "", runID: String = "", endpoint: String = "", service: String = "", operation: String = "", scheduleTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.NexusOperationExecutionStatus = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, stateTransitionCount: Int64 = 0, executionDuration: Temporal.Duration? = nil) {
+            self.operationID = operationID
+            self.runID = runID
+            self.endpoint = endpoint
+            self.service = service
+            self.operation = operation
+            self.scheduleTime = scheduleTime
+            self.closeTime = closeTime
+            self.status = status
+            self.searchAttributes = searchAttributes
+            self.stateTransitionCount = stateTransitionCount
+            self.executionDuration = executionDuration
+        }
+    }
+}
+
+extension Temporal.NexusOperationExecutionListInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__nexus__v1__nexus_operation_execution_list_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.nexus.v1.NexusOperationExecutionListInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__nexus__v1__nexus_operation_execution_list_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            operationID: try FieldReader.text(raw.pointee.operation_id, "temporal.api.nexus.v1.NexusOperationExecutionListInfo.operation_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.nexus.v1.NexusOperationExecutionListInfo.run_id"),
+            endpoint: try FieldReader.text(raw.pointee.endpoint, "temporal.api.nexus.v1.NexusOperationExecutionListInfo.endpoint"),
+            service: try FieldReader.text(raw.pointee.service, "temporal.api.nexus.v1.NexusOperationExecutionListInfo.service"),
+            operation: try FieldReader.text(raw.pointee.operation, "temporal.api.nexus.v1.NexusOperationExecutionListInfo.operation"),
+            scheduleTime: try FieldReader.message(raw.pointee.schedule_time),
+            closeTime: try FieldReader.message(raw.pointee.close_time),
+            status: Temporal.NexusOperationExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)),
+            searchAttributes: try FieldReader.message(raw.pointee.search_attributes),
+            stateTransitionCount: raw.pointee.state_transition_count,
+            executionDuration: try FieldReader.message(raw.pointee.execution_duration))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.operation_id = writer.text(self.operationID)
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.endpoint = writer.text(self.endpoint)
+        raw.pointee.service = writer.text(self.service)
+        raw.pointee.operation = writer.text(self.operation)
+        raw.pointee.schedule_time = writer.message(self.scheduleTime)
+        raw.pointee.close_time = writer.message(self.closeTime)
+        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+        raw.pointee.state_transition_count = self.stateTransitionCount
+        raw.pointee.execution_duration = writer.message(self.executionDuration)
+    }
+}

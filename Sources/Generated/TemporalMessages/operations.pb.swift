@@ -456,8 +456,12 @@ public struct PendingCallback: ComparedByEncoding {
     public var isAttached: Bool
     /// Of `callback`.
     public var byteCount: Int64
+    /// Empty: it waits for the end of the chain.
+    public var updateID: String
+    /// That has completed the update; 0: none has.
+    public var outcomeEventID: Int64
 
-    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0) {
+    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0, updateID: String = "", outcomeEventID: Int64 = 0) {
         self.callback = callback
         self.requestID = requestID
         self.registeredMilliseconds = registeredMilliseconds
@@ -466,6 +470,8 @@ public struct PendingCallback: ComparedByEncoding {
         self.caller = caller
         self.isAttached = isAttached
         self.byteCount = byteCount
+        self.updateID = updateID
+        self.outcomeEventID = outcomeEventID
     }
 }
 
@@ -491,7 +497,9 @@ extension PendingCallback: ProtobufMessage {
             attempts: try FieldReader.messageOrBlank(raw.pointee.attempts),
             caller: try FieldReader.message(raw.pointee.caller),
             isAttached: raw.pointee.is_attached != 0,
-            byteCount: raw.pointee.byte_count)
+            byteCount: raw.pointee.byte_count,
+            updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.engine.PendingCallback.update_id"),
+            outcomeEventID: raw.pointee.outcome_event_id)
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -503,6 +511,8 @@ extension PendingCallback: ProtobufMessage {
         raw.pointee.caller = writer.message(self.caller)
         raw.pointee.is_attached = self.isAttached ? 1 : 0
         raw.pointee.byte_count = self.byteCount
+        raw.pointee.update_id = writer.text(self.updateID)
+        raw.pointee.outcome_event_id = self.outcomeEventID
     }
 }
 

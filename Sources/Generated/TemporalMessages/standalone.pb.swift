@@ -121,14 +121,17 @@ public struct StandaloneActivity: ComparedByEncoding {
     public var controlRequestID: String
     /// Of later starts that have found it running.
     public var attachedLinks: [[UInt8]]
+    /// Temporal.api.nexus.v1.PropagatedSerializationContext.
+    public var nexusContext: [UInt8]
 
-    public init(firstDelayMilliseconds: Int64 = 0, heartbeatCount: Int64 = 0, heartbeatMilliseconds: Int64 = 0, cancellation: StandaloneActivity.Cancellation? = nil, controlRequestID: String = "", attachedLinks: [[UInt8]] = []) {
+    public init(firstDelayMilliseconds: Int64 = 0, heartbeatCount: Int64 = 0, heartbeatMilliseconds: Int64 = 0, cancellation: StandaloneActivity.Cancellation? = nil, controlRequestID: String = "", attachedLinks: [[UInt8]] = [], nexusContext: [UInt8] = []) {
         self.firstDelayMilliseconds = firstDelayMilliseconds
         self.heartbeatCount = heartbeatCount
         self.heartbeatMilliseconds = heartbeatMilliseconds
         self.cancellation = cancellation
         self.controlRequestID = controlRequestID
         self.attachedLinks = attachedLinks
+        self.nexusContext = nexusContext
     }
 }
 
@@ -152,7 +155,8 @@ extension StandaloneActivity: ProtobufMessage {
             heartbeatMilliseconds: raw.pointee.heartbeat_milliseconds,
             cancellation: try FieldReader.message(raw.pointee.cancellation),
             controlRequestID: try FieldReader.text(raw.pointee.control_request_id, "raftoral.engine.StandaloneActivity.control_request_id"),
-            attachedLinks: try FieldReader.list(raw.pointee.n_attached_links, raw.pointee.attached_links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            attachedLinks: try FieldReader.list(raw.pointee.n_attached_links, raw.pointee.attached_links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -163,6 +167,7 @@ extension StandaloneActivity: ProtobufMessage {
         raw.pointee.control_request_id = writer.text(self.controlRequestID)
         raw.pointee.n_attached_links = self.attachedLinks.count
         raw.pointee.attached_links = writer.list(self.attachedLinks) { element in writer.bytes(element) }
+        raw.pointee.nexus_context = writer.bytes(self.nexusContext)
     }
 }
 
@@ -195,5 +200,164 @@ extension StandaloneActivity.Cancellation: ProtobufMapped {
         raw.pointee.request_id = writer.text(self.requestID)
         raw.pointee.identity = writer.text(self.identity)
         raw.pointee.reason = writer.text(self.reason)
+    }
+}
+
+extension ExecutionCommand {
+    public struct StartStandaloneOperation: Equatable, Sendable {
+        /// Drawn by the node that was asked.
+        public var runID: String
+        public var request: Temporal.StartNexusOperationExecutionRequest
+
+        public init(runID: String = "", request: Temporal.StartNexusOperationExecutionRequest) {
+            self.runID = runID
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.StartStandaloneOperation: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__StartStandaloneOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__start_standalone_operation__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.StartStandaloneOperation.run_id"),
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.run_id = writer.text(self.runID)
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+extension ExecutionCommand {
+    public struct CancelStandaloneOperation: Equatable, Sendable {
+        public var request: Temporal.RequestCancelNexusOperationExecutionRequest
+
+        public init(request: Temporal.RequestCancelNexusOperationExecutionRequest) {
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.CancelStandaloneOperation: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__CancelStandaloneOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__cancel_standalone_operation__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+extension ExecutionCommand {
+    public struct TerminateStandaloneOperation: Equatable, Sendable {
+        public var request: Temporal.TerminateNexusOperationExecutionRequest
+
+        public init(request: Temporal.TerminateNexusOperationExecutionRequest) {
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.TerminateStandaloneOperation: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__TerminateStandaloneOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__terminate_standalone_operation__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+extension ExecutionCommand {
+    /// Terminates the operation unless it has ended, and removes it.
+    public struct DeleteStandaloneOperation: Equatable, Sendable {
+        public var request: Temporal.DeleteNexusOperationExecutionRequest
+
+        public init(request: Temporal.DeleteNexusOperationExecutionRequest) {
+            self.request = request
+        }
+    }
+}
+
+extension ExecutionCommand.DeleteStandaloneOperation: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__DeleteStandaloneOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__delete_standalone_operation__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            request: try FieldReader.messageOrBlank(raw.pointee.request))
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.request = writer.present(self.request)
+    }
+}
+
+/// What such a run has besides its one PendingOperation.
+public struct StandaloneOperation: ComparedByEncoding {
+    /// Of its start.
+    public var identity: String
+    public var cancelRequestID: String
+    public var cancelReason: String
+    public var terminateRequestID: String
+    /// That its handler has given.
+    public var links: [[UInt8]]
+    /// As it was at its end; one at most.
+    public var ended: [PendingOperation]
+
+    public init(identity: String = "", cancelRequestID: String = "", cancelReason: String = "", terminateRequestID: String = "", links: [[UInt8]] = [], ended: [PendingOperation] = []) {
+        self.identity = identity
+        self.cancelRequestID = cancelRequestID
+        self.cancelReason = cancelReason
+        self.terminateRequestID = terminateRequestID
+        self.links = links
+        self.ended = ended
+    }
+}
+
+extension StandaloneOperation: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__StandaloneOperation
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__standalone_operation__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.StandaloneOperation" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__standalone_operation__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.StandaloneOperation.identity"),
+            cancelRequestID: try FieldReader.text(raw.pointee.cancel_request_id, "raftoral.engine.StandaloneOperation.cancel_request_id"),
+            cancelReason: try FieldReader.text(raw.pointee.cancel_reason, "raftoral.engine.StandaloneOperation.cancel_reason"),
+            terminateRequestID: try FieldReader.text(raw.pointee.terminate_request_id, "raftoral.engine.StandaloneOperation.terminate_request_id"),
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            ended: try FieldReader.list(raw.pointee.n_ended, raw.pointee.ended) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StandaloneOperation.ended") })
+    }
+
+    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+        raw.pointee.identity = writer.text(self.identity)
+        raw.pointee.cancel_request_id = writer.text(self.cancelRequestID)
+        raw.pointee.cancel_reason = writer.text(self.cancelReason)
+        raw.pointee.terminate_request_id = writer.text(self.terminateRequestID)
+        raw.pointee.n_links = self.links.count
+        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.n_ended = self.ended.count
+        raw.pointee.ended = writer.list(self.ended) { element in writer.present(element) }
     }
 }

@@ -48,13 +48,17 @@ extension Temporal {
         public var meta: Temporal.Meta?
         public var input: [UInt8]
         public var requestID: String
+        public var completionCallbacks: [Temporal.Callback]
         public var links: [[UInt8]]
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(meta: Temporal.Meta? = nil, input: [UInt8] = [], requestID: String = "", links: [[UInt8]] = []) {
+        public init(meta: Temporal.Meta? = nil, input: [UInt8] = [], requestID: String = "", completionCallbacks: [Temporal.Callback] = [], links: [[UInt8]] = [], propagatedNexusSerializationContext: [UInt8] = []) {
             self.meta = meta
             self.input = input
             self.requestID = requestID
+            self.completionCallbacks = completionCallbacks
             self.links = links
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -77,15 +81,20 @@ extension Temporal.Request: ProtobufMessage {
             meta: try FieldReader.message(raw.pointee.meta),
             input: FieldReader.bytes(raw.pointee.input),
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.update.v1.Request.request_id"),
-            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
+            completionCallbacks: try FieldReader.list(raw.pointee.n_completion_callbacks, raw.pointee.completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.update.v1.Request.completion_callbacks") },
+            links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.meta = writer.message(self.meta)
         raw.pointee.input = writer.bytes(self.input)
         raw.pointee.request_id = writer.text(self.requestID)
+        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
+        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
         raw.pointee.n_links = self.links.count
         raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 

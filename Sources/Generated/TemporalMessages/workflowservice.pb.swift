@@ -1693,8 +1693,9 @@ extension Temporal {
         public var retryPolicy: Temporal.RetryPolicy?
         public var priority: [UInt8]
         public var activityRunID: String
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "") {
+        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "", propagatedNexusSerializationContext: [UInt8] = []) {
             self.taskToken = taskToken
             self.workflowNamespace = workflowNamespace
             self.workflowType = workflowType
@@ -1714,6 +1715,7 @@ extension Temporal {
             self.retryPolicy = retryPolicy
             self.priority = priority
             self.activityRunID = activityRunID
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -1751,7 +1753,8 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
             heartbeatTimeout: try FieldReader.message(raw.pointee.heartbeat_timeout),
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
             priority: FieldReader.bytes(raw.pointee.priority),
-            activityRunID: try FieldReader.text(raw.pointee.activity_run_id, "temporal.api.workflowservice.v1.PollActivityTaskQueueResponse.activity_run_id"))
+            activityRunID: try FieldReader.text(raw.pointee.activity_run_id, "temporal.api.workflowservice.v1.PollActivityTaskQueueResponse.activity_run_id"),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -1774,6 +1777,7 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
         raw.pointee.retry_policy = writer.message(self.retryPolicy)
         raw.pointee.priority = writer.bytes(self.priority)
         raw.pointee.activity_run_id = writer.text(self.activityRunID)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -4547,12 +4551,14 @@ extension Temporal {
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
         public var link: Temporal.Link?
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(updateRef: Temporal.UpdateRef? = nil, outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, link: Temporal.Link? = nil) {
+        public init(updateRef: Temporal.UpdateRef? = nil, outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, link: Temporal.Link? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.updateRef = updateRef
             self.outcome = outcome
             self.stage = stage
             self.link = link
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -4575,7 +4581,8 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
             updateRef: try FieldReader.message(raw.pointee.update_ref),
             outcome: FieldReader.bytes(raw.pointee.outcome),
             stage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)),
-            link: try FieldReader.message(raw.pointee.link))
+            link: try FieldReader.message(raw.pointee.link),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
@@ -4583,6 +4590,7 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
         raw.pointee.outcome = writer.bytes(self.outcome)
         raw.pointee.stage = .init(rawValue: .init(truncatingIfNeeded: self.stage.rawValue))
         raw.pointee.link = writer.message(self.link)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -4636,11 +4644,13 @@ extension Temporal {
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
         public var updateRef: Temporal.UpdateRef?
+        public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, updateRef: Temporal.UpdateRef? = nil) {
+        public init(outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, updateRef: Temporal.UpdateRef? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
             self.outcome = outcome
             self.stage = stage
             self.updateRef = updateRef
+            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
 }
@@ -4662,13 +4672,15 @@ extension Temporal.PollWorkflowExecutionUpdateResponse: ProtobufMessage {
         self.init(
             outcome: FieldReader.bytes(raw.pointee.outcome),
             stage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.stage.rawValue)),
-            updateRef: try FieldReader.message(raw.pointee.update_ref))
+            updateRef: try FieldReader.message(raw.pointee.update_ref),
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
         raw.pointee.outcome = writer.bytes(self.outcome)
         raw.pointee.stage = .init(rawValue: .init(truncatingIfNeeded: self.stage.rawValue))
         raw.pointee.update_ref = writer.message(self.updateRef)
+        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
     }
 }
 
@@ -6560,6 +6572,14 @@ public enum TemporalWorkflowServicePath {
     public static let scanWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ScanWorkflowExecutions"
     public static let getSearchAttributes = "/temporal.api.workflowservice.v1.WorkflowService/GetSearchAttributes"
     public static let countWorkflowExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountWorkflowExecutions"
+    public static let startNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/StartNexusOperationExecution"
+    public static let describeNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/DescribeNexusOperationExecution"
+    public static let pollNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/PollNexusOperationExecution"
+    public static let listNexusOperationExecutions = "/temporal.api.workflowservice.v1.WorkflowService/ListNexusOperationExecutions"
+    public static let countNexusOperationExecutions = "/temporal.api.workflowservice.v1.WorkflowService/CountNexusOperationExecutions"
+    public static let requestCancelNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/RequestCancelNexusOperationExecution"
+    public static let terminateNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/TerminateNexusOperationExecution"
+    public static let deleteNexusOperationExecution = "/temporal.api.workflowservice.v1.WorkflowService/DeleteNexusOperationExecution"
     public static let pollNexusTaskQueue = "/temporal.api.workflowservice.v1.WorkflowService/PollNexusTaskQueue"
     public static let respondNexusTaskCompleted = "/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskCompleted"
     public static let respondNexusTaskFailed = "/temporal.api.workflowservice.v1.WorkflowService/RespondNexusTaskFailed"
@@ -6804,6 +6824,54 @@ extension Temporal.GetSearchAttributesRequest: MethodRequest {
 extension Temporal.CountWorkflowExecutionsRequest: MethodRequest {
     package typealias Answer = Temporal.CountWorkflowExecutionsResponse
     package static var methodPath: String { TemporalWorkflowServicePath.countWorkflowExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.StartNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.StartNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.startNexusOperationExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DescribeNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.DescribeNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.describeNexusOperationExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.PollNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.PollNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.pollNexusOperationExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.ListNexusOperationExecutionsRequest: MethodRequest {
+    package typealias Answer = Temporal.ListNexusOperationExecutionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.listNexusOperationExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.CountNexusOperationExecutionsRequest: MethodRequest {
+    package typealias Answer = Temporal.CountNexusOperationExecutionsResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.countNexusOperationExecutions }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.RequestCancelNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.RequestCancelNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.requestCancelNexusOperationExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.TerminateNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.TerminateNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.terminateNexusOperationExecution }
+    package var requestedNamespace: String { namespace }
+}
+
+extension Temporal.DeleteNexusOperationExecutionRequest: MethodRequest {
+    package typealias Answer = Temporal.DeleteNexusOperationExecutionResponse
+    package static var methodPath: String { TemporalWorkflowServicePath.deleteNexusOperationExecution }
     package var requestedNamespace: String { namespace }
 }
 

@@ -108,8 +108,8 @@ function body() {
 }
 
 function drawTab() {
-  const { health } = shared.overview ?? {};
-  const stuckCount = int(shared.overview?.stuckCount) + int(shared.overview?.stuckActivityCount);
+  const { health, ...all } = shared.overview ?? {};
+  const stuckCount = int(all.stuckCount) + int(all.stuckActivityCount) + int(all.stuckOperationCount);
   const alarm = watch?.error ? (shared.overview ? "No answer" : "") : isDown() ? "No majority"
     : stuckCount ? `${count(stuckCount)} stuck` : health === "HEALTH_WARNING" ? "Needs care" : "";
   const title = [alarm, visit.title, "Raftoral"].filter(Boolean).join(" · ");

@@ -14,6 +14,8 @@ public enum ScenarioKind: Sendable {
     case updates
     /// Workers poll while a run is paused.
     case pause
+    /// An activity gives a Nexus operation without a workflow its result.
+    case operation
     /// Tasks end while they are handed to a poll, and a worker shuts down.
     case polls
     /// A worker neglects its sticky queue.
@@ -39,7 +41,7 @@ public enum ScenarioKind: Sendable {
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
-        .pause,
+        .pause, .operation,
         .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule,
@@ -51,6 +53,7 @@ public enum ScenarioKind: Sendable {
         case .signals: SignalScenario(client)
         case .updates: UpdateScenario(client)
         case .pause: PauseScenario(client)
+        case .operation: OperationScenario(client)
         case .polls: PollScenario(client)
         case .stickyQueue: StickyScenario(client)
         case .rate: RateScenario(client)

@@ -36,7 +36,10 @@ extension OperationCancellation {
 extension PendingCallback {
     package var info: Temporal.CallbackInfo {
         Temporal.CallbackInfo(
-            callback: callback, trigger: .init(variant: .workflowClosed(.init())),
+            callback: callback,
+            trigger: .init(
+                variant: updateID.isEmpty
+                    ? .workflowClosed(.init()) : .updateWorkflowExecutionCompleted(.init(updateID: updateID))),
             registrationTime: Temporal.Timestamp(milliseconds: registeredMilliseconds), state: state,
             attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
             lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime, requestID: requestID)

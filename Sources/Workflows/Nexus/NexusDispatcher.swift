@@ -34,6 +34,7 @@ package final class NexusDispatcher: GroupService {
 
     /// For endpoints and callbacks with a URL.
     package var externalCarrier: (any NexusCarrier)?
+    var systemCalls = SystemCalls()
     let queues: NexusQueues
     private let group: any Group
     private let machine: EngineMachine
@@ -192,6 +193,9 @@ package final class NexusDispatcher: GroupService {
         opens[row.position.run, default: []].append(open)
         lane.openCount += 1
         lanes[lane.key] = lane
+        if lane.key.endpoint.text == SystemEndpoint.key, let namespace = engine.namespaces[number: lane.key.namespace] {
+            return systemCalls.carry(attempt, in: namespace.name)
+        }
         let carrier: (any NexusCarrier)? =
             switch attempt.target {
             case .worker: queues

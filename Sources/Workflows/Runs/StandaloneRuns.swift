@@ -33,6 +33,13 @@ extension Workflows {
         find(name, for: call, wait)
     }
 
+    /// Answers with `response` once that is not nil.
+    package func awaitState(
+        of name: StandaloneName, for call: any ServiceCall, response: @escaping (Execution) -> (any WireMessage)?
+    ) {
+        find(name, for: call) { [self] in poll($0, followsChanges: true, call, response: response) }
+    }
+
     /// Answers with `response` at once, or with a token of an earlier answer when the run has changed since.
     /// - Parameter response: gets the token for the next such call.
     package func awaitChange(

@@ -39,8 +39,9 @@ extension ExecutionRejection {
                     .alreadyExists,
                     "\(kind.noun) execution already started: run \(runID) has this id. Choose another id, or other id policies"
                 ),
+                // The two messages have the same fields.
                 StatusDetails(
-                    "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure",
+                    "temporal.api.errordetails.v1.\(kind == .activity ? "Activity" : "NexusOperation")ExecutionAlreadyStartedFailure",
                     Temporal.ActivityExecutionAlreadyStartedFailure(startRequestID: requestID, runID: runID).encoded())
             )
         case .outdated:

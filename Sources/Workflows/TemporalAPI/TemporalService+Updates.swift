@@ -16,7 +16,15 @@ extension TemporalService {
         guard call.accept(request.workflowExecution), call.accept(unless: request.problem) else {
             return
         }
-        update(call, prepared(request))
+        if acceptsCallbacks(of: request, call) { update(call, prepared(request)) }
+    }
+
+    /// False: the call has failed.
+    private func acceptsCallbacks(of update: Temporal.UpdateWorkflowExecutionRequest, _ call: any ServiceCall) -> Bool {
+        let callbacks = update.request?.completionCallbacks ?? []
+        if callbacks.isEmpty || engine.rules.hasNexus { return call.accept(unless: workflows.problem(in: callbacks)) }
+        call.fail(.unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
+        return false
     }
 
     private func prepared(_ asked: Temporal.UpdateWorkflowExecutionRequest) -> Temporal.UpdateWorkflowExecutionRequest {
@@ -25,6 +33,7 @@ extension TemporalService {
         var meta = request.request?.meta ?? Temporal.Meta()
         if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
         request.request?.meta = meta
+        request.request?.completionCallbacks = asked.request?.completionCallbacks.withLowerCaseHeaders ?? []
         return request
     }
 
@@ -56,7 +65,8 @@ extension TemporalService {
                 ) { run, stage, outcome in
                     Temporal.PollWorkflowExecutionUpdateResponse(
                         outcome: outcome, stage: stage,
-                        updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID))
+                        updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID),
+                        propagatedNexusSerializationContext: run.nexusContext(ofUpdate: updateID, engine.rules))
                 } again: {
                     call.fail(.notFound, "update \"\(updateID)\" not found")
                 }
@@ -152,7 +162,7 @@ extension TemporalService {
         if let reason = update.problem(beside: start, in: namespace) {
             return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
         }
-        startAndUpdate(call, prepared(start), prepared(update))
+        if acceptsCallbacks(of: update, call) { startAndUpdate(call, prepared(start), prepared(update)) }
     }
 
     private func startAndUpdate(
@@ -199,7 +209,8 @@ extension Execution {
             link: isRejected
                 ? link(reason: "Update rejected")
                 : execution.link(
-                    toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespace))
+                    toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespace),
+            propagatedNexusSerializationContext: nexusContext(ofUpdate: request.updateID, rules))
     }
 }
 
@@ -216,7 +227,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         let names =
             Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
             ?? Validation.name(request.requestID, "RequestId")
-        return names ?? Validation.payload(request.input.count)
+        return names ?? Validation.payload(request.input.count) ?? Validation.callbacks(of: request)
     }
 
     fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {

@@ -195,13 +195,18 @@ struct  Raftoral__GetOverviewResponse
    */
   uint64_t failing_callback_count;
   /*
+   * likewise, of Nexus operations without a workflow
+   */
+  uint64_t running_operation_count;
+  uint64_t stuck_operation_count;
+  /*
    * of the caller in the namespace: reader, operator or admin
    */
   char *role;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -251,6 +256,10 @@ struct  Raftoral__Problem
    */
   char *build_id;
   /*
+   * its runs are Nexus operations without a workflow, and `query` is for their list
+   */
+  protobuf_c_boolean is_of_operations;
+  /*
    * its runs are activities without a workflow, and `query` is for their list
    */
   protobuf_c_boolean is_of_activities;
@@ -262,7 +271,7 @@ struct  Raftoral__Problem
 };
 #define RAFTORAL__PROBLEM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__problem__descriptor) \
-    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WaitCount

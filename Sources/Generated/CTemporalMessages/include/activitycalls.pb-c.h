@@ -64,14 +64,17 @@ struct  Temporal__Api__Workflowservice__V1__StartActivityExecutionRequest
   ProtobufCBinaryData header;
   ProtobufCBinaryData user_metadata;
   ProtobufCBinaryData priority;
+  size_t n_completion_callbacks;
+  Temporal__Api__Common__V1__Callback **completion_callbacks;
   size_t n_links;
   ProtobufCBinaryData *links;
   Temporal__Api__Workflow__V1__OnConflictOptions *on_conflict_options;
   Temporal__Api__Common__V1__Duration *start_delay;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__START_ACTIVITY_EXECUTION_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__start_activity_execution_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_CONFLICT_POLICY__ACTIVITY_ID_CONFLICT_POLICY_UNSPECIFIED, NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL, NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, NULL, NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_REUSE_POLICY__ACTIVITY_ID_REUSE_POLICY_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ACTIVITY_ID_CONFLICT_POLICY__ACTIVITY_ID_CONFLICT_POLICY_UNSPECIFIED, NULL, {0,NULL}, {0,NULL}, {0,NULL}, 0,NULL, 0,NULL, NULL, NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__StartActivityExecutionResponse
@@ -111,10 +114,12 @@ struct  Temporal__Api__Workflowservice__V1__DescribeActivityExecutionResponse
   ProtobufCBinaryData input;
   Temporal__Api__Activity__V1__ActivityExecutionOutcome *outcome;
   ProtobufCBinaryData long_poll_token;
+  size_t n_callbacks;
+  Temporal__Api__Activity__V1__CallbackInfo **callbacks;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__DESCRIBE_ACTIVITY_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__describe_activity_execution_response__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, {0,NULL}, NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, NULL, {0,NULL}, NULL, {0,NULL}, 0,NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollActivityExecutionRequest
@@ -134,10 +139,11 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityExecutionResponse
   ProtobufCMessage base;
   char *run_id;
   Temporal__Api__Activity__V1__ActivityExecutionOutcome *outcome;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_execution_response__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__ListActivityExecutionsRequest

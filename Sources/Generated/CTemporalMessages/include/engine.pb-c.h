@@ -174,6 +174,10 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TIME_ZONE = 37,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PAUSE = 95,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UNPAUSE = 96,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_STANDALONE_OPERATION = 110,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_CANCEL_STANDALONE_OPERATION = 111,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_TERMINATE_STANDALONE_OPERATION = 112,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_STANDALONE_OPERATION = 113,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_PUT_ENDPOINT = 80,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DELETE_ENDPOINT = 81,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_NEXUS_ATTEMPT = 82,
@@ -296,6 +300,22 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__UnpauseExecution *unpause;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__StartStandaloneOperation *start_standalone_operation;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__CancelStandaloneOperation *cancel_standalone_operation;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__TerminateStandaloneOperation *terminate_standalone_operation;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DeleteStandaloneOperation *delete_standalone_operation;
     /*
      * likewise
      */
@@ -1454,7 +1474,8 @@ typedef enum {
 
 typedef enum {
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET = 0,
-  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_ACTIVITY = 70
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_ACTIVITY = 70,
+  RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_OPERATION = 110
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__CASE)
 } Raftoral__Engine__ExecutionState__StandaloneCase;
 
@@ -1641,6 +1662,7 @@ struct  Raftoral__Engine__ExecutionState
   Raftoral__Engine__ExecutionState__StandaloneCase standalone_case;
   union {
     Raftoral__Engine__StandaloneActivity *activity;
+    Raftoral__Engine__StandaloneOperation *operation;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
@@ -1878,10 +1900,19 @@ struct  Raftoral__Engine__WorkflowUpdate
    * of the tasks that it came with, and that failed or timed out
    */
   int32_t failed_task_count;
+  /*
+   * Until it is accepted: further requests with its id, of which only the request ids and the callbacks are kept.
+   */
+  size_t n_attached_requests;
+  Temporal__Api__Update__V1__Request **attached_requests;
+  /*
+   * temporal.api.nexus.v1.PropagatedSerializationContext
+   */
+  ProtobufCBinaryData nexus_context;
 };
 #define RAFTORAL__ENGINE__WORKFLOW_UPDATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__workflow_update__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, {0,NULL} }
 
 
 struct  Raftoral__Engine__PendingWorkflowTask

@@ -38,6 +38,11 @@ typedef struct Temporal__Api__Nexus__V1__EndpointSpec Temporal__Api__Nexus__V1__
 typedef struct Temporal__Api__Nexus__V1__EndpointTarget Temporal__Api__Nexus__V1__EndpointTarget;
 typedef struct Temporal__Api__Nexus__V1__EndpointTarget__Worker Temporal__Api__Nexus__V1__EndpointTarget__Worker;
 typedef struct Temporal__Api__Nexus__V1__EndpointTarget__External Temporal__Api__Nexus__V1__EndpointTarget__External;
+typedef struct Temporal__Api__Nexus__V1__PropagatedSerializationContext Temporal__Api__Nexus__V1__PropagatedSerializationContext;
+typedef struct Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo;
+typedef struct Temporal__Api__Nexus__V1__NexusOperationExecutionInfo Temporal__Api__Nexus__V1__NexusOperationExecutionInfo;
+typedef struct Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry;
+typedef struct Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo;
 
 
 /* --- enums --- */
@@ -346,6 +351,103 @@ struct  Temporal__Api__Nexus__V1__EndpointTarget
     , TEMPORAL__API__NEXUS__V1__ENDPOINT_TARGET__VARIANT__NOT_SET, {0} }
 
 
+struct  Temporal__Api__Nexus__V1__PropagatedSerializationContext
+{
+  ProtobufCMessage base;
+  char *endpoint;
+  char *service;
+  char *operation;
+};
+#define TEMPORAL__API__NEXUS__V1__PROPAGATED_SERIALIZATION_CONTEXT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__nexus__v1__propagated_serialization_context__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo
+{
+  ProtobufCMessage base;
+  Temporal__Api__Common__V1__Timestamp *requested_time;
+  Temporal__Api__Enums__V1__NexusOperationCancellationState state;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  ProtobufCBinaryData last_attempt_failure;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+  char *reason;
+};
+#define TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_CANCELLATION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor) \
+    , NULL, TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_CANCELLATION_STATE__NEXUS_OPERATION_CANCELLATION_STATE_UNSPECIFIED, 0, NULL, {0,NULL}, NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_INFO__NEXUS_HEADER_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Nexus__V1__NexusOperationExecutionInfo
+{
+  ProtobufCMessage base;
+  char *operation_id;
+  char *run_id;
+  char *endpoint;
+  char *service;
+  char *operation;
+  Temporal__Api__Enums__V1__NexusOperationExecutionStatus status;
+  Temporal__Api__Enums__V1__PendingNexusOperationState state;
+  Temporal__Api__Common__V1__Duration *schedule_to_close_timeout;
+  Temporal__Api__Common__V1__Duration *schedule_to_start_timeout;
+  Temporal__Api__Common__V1__Duration *start_to_close_timeout;
+  int32_t attempt;
+  Temporal__Api__Common__V1__Timestamp *schedule_time;
+  Temporal__Api__Common__V1__Timestamp *expiration_time;
+  Temporal__Api__Common__V1__Timestamp *close_time;
+  Temporal__Api__Common__V1__Timestamp *last_attempt_complete_time;
+  ProtobufCBinaryData last_attempt_failure;
+  Temporal__Api__Common__V1__Timestamp *next_attempt_schedule_time;
+  Temporal__Api__Common__V1__Duration *execution_duration;
+  Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *cancellation_info;
+  char *request_id;
+  char *operation_token;
+  int64_t state_transition_count;
+  Temporal__Api__Common__V1__SearchAttributes *search_attributes;
+  size_t n_nexus_header;
+  Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry **nexus_header;
+  ProtobufCBinaryData user_metadata;
+  size_t n_links;
+  ProtobufCBinaryData *links;
+  char *identity;
+};
+#define TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__nexus__v1__nexus_operation_execution_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__PENDING_NEXUS_OPERATION_STATE__PENDING_NEXUS_OPERATION_STATE_UNSPECIFIED, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo
+{
+  ProtobufCMessage base;
+  char *operation_id;
+  char *run_id;
+  char *endpoint;
+  char *service;
+  char *operation;
+  Temporal__Api__Common__V1__Timestamp *schedule_time;
+  Temporal__Api__Common__V1__Timestamp *close_time;
+  Temporal__Api__Enums__V1__NexusOperationExecutionStatus status;
+  Temporal__Api__Common__V1__SearchAttributes *search_attributes;
+  int64_t state_transition_count;
+  Temporal__Api__Common__V1__Duration *execution_duration;
+};
+#define TEMPORAL__API__NEXUS__V1__NEXUS_OPERATION_EXECUTION_LIST_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, NULL, TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_EXECUTION_STATUS__NEXUS_OPERATION_EXECUTION_STATUS_UNSPECIFIED, NULL, 0, NULL }
+
+
 /* Temporal__Api__Nexus__V1__Failure__MetadataEntry methods */
 void   temporal__api__nexus__v1__failure__metadata_entry__init
                      (Temporal__Api__Nexus__V1__Failure__MetadataEntry         *message);
@@ -617,6 +719,85 @@ Temporal__Api__Nexus__V1__EndpointTarget *
 void   temporal__api__nexus__v1__endpoint_target__free_unpacked
                      (Temporal__Api__Nexus__V1__EndpointTarget *message,
                       ProtobufCAllocator *allocator);
+/* Temporal__Api__Nexus__V1__PropagatedSerializationContext methods */
+void   temporal__api__nexus__v1__propagated_serialization_context__init
+                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext         *message);
+size_t temporal__api__nexus__v1__propagated_serialization_context__get_packed_size
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message);
+size_t temporal__api__nexus__v1__propagated_serialization_context__pack
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message,
+                      uint8_t             *out);
+size_t temporal__api__nexus__v1__propagated_serialization_context__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__PropagatedSerializationContext   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Nexus__V1__PropagatedSerializationContext *
+       temporal__api__nexus__v1__propagated_serialization_context__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__nexus__v1__propagated_serialization_context__free_unpacked
+                     (Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo methods */
+void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo         *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry methods */
+void   temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry         *message);
+/* Temporal__Api__Nexus__V1__NexusOperationExecutionInfo methods */
+void   temporal__api__nexus__v1__nexus_operation_execution_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo         *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__nexus__v1__nexus_operation_execution_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__nexus__v1__nexus_operation_execution_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo methods */
+void   temporal__api__nexus__v1__nexus_operation_execution_list_info__init
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo         *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__get_packed_size
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message);
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message,
+                      uint8_t             *out);
+size_t temporal__api__nexus__v1__nexus_operation_execution_list_info__pack_to_buffer
+                     (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *
+       temporal__api__nexus__v1__nexus_operation_execution_list_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__nexus__v1__nexus_operation_execution_list_info__free_unpacked
+                     (Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Temporal__Api__Nexus__V1__Failure__MetadataEntry_Closure)
@@ -682,6 +863,21 @@ typedef void (*Temporal__Api__Nexus__V1__EndpointTarget__External_Closure)
 typedef void (*Temporal__Api__Nexus__V1__EndpointTarget_Closure)
                  (const Temporal__Api__Nexus__V1__EndpointTarget *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Nexus__V1__PropagatedSerializationContext_Closure)
+                 (const Temporal__Api__Nexus__V1__PropagatedSerializationContext *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo_Closure)
+                 (const Temporal__Api__Nexus__V1__NexusOperationExecutionCancellationInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry_Closure)
+                 (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo__NexusHeaderEntry *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Nexus__V1__NexusOperationExecutionInfo_Closure)
+                 (const Temporal__Api__Nexus__V1__NexusOperationExecutionInfo *message,
+                  void *closure_data);
+typedef void (*Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo_Closure)
+                 (const Temporal__Api__Nexus__V1__NexusOperationExecutionListInfo *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -709,6 +905,11 @@ extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__endpoint_spec_
 extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__endpoint_target__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__endpoint_target__worker__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__endpoint_target__external__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__propagated_serialization_context__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_cancellation_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__nexus__v1__nexus_operation_execution_list_info__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -269,10 +269,18 @@ struct  Raftoral__Engine__PendingCallback
    * of `callback`
    */
   int64_t byte_count;
+  /*
+   * empty: it waits for the end of the chain
+   */
+  char *update_id;
+  /*
+   * that has completed the update; 0: none has
+   */
+  int64_t outcome_event_id;
 };
 #define RAFTORAL__ENGINE__PENDING_CALLBACK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_callback__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0 }
+    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*

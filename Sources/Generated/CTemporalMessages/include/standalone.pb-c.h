@@ -15,6 +15,8 @@ PROTOBUF_C__BEGIN_DECLS
 #endif
 
 #include "activitycalls.pb-c.h"
+#include "operationcalls.pb-c.h"
+#include "operations.pb-c.h"
 
 typedef struct Raftoral__Engine__StartStandaloneActivity Raftoral__Engine__StartStandaloneActivity;
 typedef struct Raftoral__Engine__CancelStandaloneActivity Raftoral__Engine__CancelStandaloneActivity;
@@ -22,6 +24,11 @@ typedef struct Raftoral__Engine__TerminateStandaloneActivity Raftoral__Engine__T
 typedef struct Raftoral__Engine__DeleteStandaloneActivity Raftoral__Engine__DeleteStandaloneActivity;
 typedef struct Raftoral__Engine__StandaloneActivity Raftoral__Engine__StandaloneActivity;
 typedef struct Raftoral__Engine__StandaloneActivity__Cancellation Raftoral__Engine__StandaloneActivity__Cancellation;
+typedef struct Raftoral__Engine__StartStandaloneOperation Raftoral__Engine__StartStandaloneOperation;
+typedef struct Raftoral__Engine__CancelStandaloneOperation Raftoral__Engine__CancelStandaloneOperation;
+typedef struct Raftoral__Engine__TerminateStandaloneOperation Raftoral__Engine__TerminateStandaloneOperation;
+typedef struct Raftoral__Engine__DeleteStandaloneOperation Raftoral__Engine__DeleteStandaloneOperation;
+typedef struct Raftoral__Engine__StandaloneOperation Raftoral__Engine__StandaloneOperation;
 
 
 /* --- enums --- */
@@ -116,10 +123,90 @@ struct  Raftoral__Engine__StandaloneActivity
    */
   size_t n_attached_links;
   ProtobufCBinaryData *attached_links;
+  /*
+   * temporal.api.nexus.v1.PropagatedSerializationContext
+   */
+  ProtobufCBinaryData nexus_context;
 };
 #define RAFTORAL__ENGINE__STANDALONE_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__standalone_activity__descriptor) \
-    , 0, 0, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL }
+    , 0, 0, 0, NULL, (char *)protobuf_c_empty_string, 0,NULL, {0,NULL} }
+
+
+struct  Raftoral__Engine__StartStandaloneOperation
+{
+  ProtobufCMessage base;
+  /*
+   * drawn by the node that was asked
+   */
+  char *run_id;
+  Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__START_STANDALONE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_standalone_operation__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Raftoral__Engine__CancelStandaloneOperation
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__CANCEL_STANDALONE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__cancel_standalone_operation__descriptor) \
+    , NULL }
+
+
+struct  Raftoral__Engine__TerminateStandaloneOperation
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__TERMINATE_STANDALONE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__terminate_standalone_operation__descriptor) \
+    , NULL }
+
+
+/*
+ * Terminates the operation unless it has ended, and removes it.
+ */
+struct  Raftoral__Engine__DeleteStandaloneOperation
+{
+  ProtobufCMessage base;
+  Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *request;
+};
+#define RAFTORAL__ENGINE__DELETE_STANDALONE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__delete_standalone_operation__descriptor) \
+    , NULL }
+
+
+/*
+ * What such a run has besides its one PendingOperation.
+ */
+struct  Raftoral__Engine__StandaloneOperation
+{
+  ProtobufCMessage base;
+  /*
+   * of its start
+   */
+  char *identity;
+  char *cancel_request_id;
+  char *cancel_reason;
+  char *terminate_request_id;
+  /*
+   * that its handler has given
+   */
+  size_t n_links;
+  ProtobufCBinaryData *links;
+  /*
+   * as it was at its end; one at most
+   */
+  size_t n_ended;
+  Raftoral__Engine__PendingOperation **ended;
+};
+#define RAFTORAL__ENGINE__STANDALONE_OPERATION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__standalone_operation__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL }
 
 
 /* Raftoral__Engine__StartStandaloneActivity methods */
@@ -220,6 +307,101 @@ Raftoral__Engine__StandaloneActivity *
 void   raftoral__engine__standalone_activity__free_unpacked
                      (Raftoral__Engine__StandaloneActivity *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StartStandaloneOperation methods */
+void   raftoral__engine__start_standalone_operation__init
+                     (Raftoral__Engine__StartStandaloneOperation         *message);
+size_t raftoral__engine__start_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__StartStandaloneOperation   *message);
+size_t raftoral__engine__start_standalone_operation__pack
+                     (const Raftoral__Engine__StartStandaloneOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__start_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__StartStandaloneOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StartStandaloneOperation *
+       raftoral__engine__start_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__start_standalone_operation__free_unpacked
+                     (Raftoral__Engine__StartStandaloneOperation *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__CancelStandaloneOperation methods */
+void   raftoral__engine__cancel_standalone_operation__init
+                     (Raftoral__Engine__CancelStandaloneOperation         *message);
+size_t raftoral__engine__cancel_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__CancelStandaloneOperation   *message);
+size_t raftoral__engine__cancel_standalone_operation__pack
+                     (const Raftoral__Engine__CancelStandaloneOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__cancel_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__CancelStandaloneOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__CancelStandaloneOperation *
+       raftoral__engine__cancel_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__cancel_standalone_operation__free_unpacked
+                     (Raftoral__Engine__CancelStandaloneOperation *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__TerminateStandaloneOperation methods */
+void   raftoral__engine__terminate_standalone_operation__init
+                     (Raftoral__Engine__TerminateStandaloneOperation         *message);
+size_t raftoral__engine__terminate_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__TerminateStandaloneOperation   *message);
+size_t raftoral__engine__terminate_standalone_operation__pack
+                     (const Raftoral__Engine__TerminateStandaloneOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__terminate_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__TerminateStandaloneOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__TerminateStandaloneOperation *
+       raftoral__engine__terminate_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__terminate_standalone_operation__free_unpacked
+                     (Raftoral__Engine__TerminateStandaloneOperation *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__DeleteStandaloneOperation methods */
+void   raftoral__engine__delete_standalone_operation__init
+                     (Raftoral__Engine__DeleteStandaloneOperation         *message);
+size_t raftoral__engine__delete_standalone_operation__get_packed_size
+                     (const Raftoral__Engine__DeleteStandaloneOperation   *message);
+size_t raftoral__engine__delete_standalone_operation__pack
+                     (const Raftoral__Engine__DeleteStandaloneOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__delete_standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__DeleteStandaloneOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__DeleteStandaloneOperation *
+       raftoral__engine__delete_standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__delete_standalone_operation__free_unpacked
+                     (Raftoral__Engine__DeleteStandaloneOperation *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__StandaloneOperation methods */
+void   raftoral__engine__standalone_operation__init
+                     (Raftoral__Engine__StandaloneOperation         *message);
+size_t raftoral__engine__standalone_operation__get_packed_size
+                     (const Raftoral__Engine__StandaloneOperation   *message);
+size_t raftoral__engine__standalone_operation__pack
+                     (const Raftoral__Engine__StandaloneOperation   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__standalone_operation__pack_to_buffer
+                     (const Raftoral__Engine__StandaloneOperation   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__StandaloneOperation *
+       raftoral__engine__standalone_operation__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__standalone_operation__free_unpacked
+                     (Raftoral__Engine__StandaloneOperation *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raftoral__Engine__StartStandaloneActivity_Closure)
@@ -240,6 +422,21 @@ typedef void (*Raftoral__Engine__StandaloneActivity__Cancellation_Closure)
 typedef void (*Raftoral__Engine__StandaloneActivity_Closure)
                  (const Raftoral__Engine__StandaloneActivity *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__StartStandaloneOperation_Closure)
+                 (const Raftoral__Engine__StartStandaloneOperation *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__CancelStandaloneOperation_Closure)
+                 (const Raftoral__Engine__CancelStandaloneOperation *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__TerminateStandaloneOperation_Closure)
+                 (const Raftoral__Engine__TerminateStandaloneOperation *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__DeleteStandaloneOperation_Closure)
+                 (const Raftoral__Engine__DeleteStandaloneOperation *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__StandaloneOperation_Closure)
+                 (const Raftoral__Engine__StandaloneOperation *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -252,6 +449,11 @@ extern const ProtobufCMessageDescriptor raftoral__engine__terminate_standalone_a
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_standalone_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__standalone_activity__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__standalone_activity__cancellation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__start_standalone_operation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__cancel_standalone_operation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__terminate_standalone_operation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__delete_standalone_operation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__standalone_operation__descriptor;
 
 PROTOBUF_C__END_DECLS
 

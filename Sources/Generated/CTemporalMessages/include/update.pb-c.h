@@ -50,12 +50,15 @@ struct  Temporal__Api__Update__V1__Request
   Temporal__Api__Update__V1__Meta *meta;
   ProtobufCBinaryData input;
   char *request_id;
+  size_t n_completion_callbacks;
+  Temporal__Api__Common__V1__Callback **completion_callbacks;
   size_t n_links;
   ProtobufCBinaryData *links;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__UPDATE__V1__REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__update__v1__request__descriptor) \
-    , NULL, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL }
+    , NULL, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Update__V1__Input

@@ -24,6 +24,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "filter.pb-c.h"
 #include "namespace.pb-c.h"
 #include "nexus.pb-c.h"
+#include "operationcalls.pb-c.h"
 #include "protocol.pb-c.h"
 #include "query.pb-c.h"
 #include "replication.pb-c.h"
@@ -773,10 +774,11 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse
   Temporal__Api__Common__V1__RetryPolicy *retry_policy;
   ProtobufCBinaryData priority;
   char *activity_run_id;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor) \
-    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string }
+    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest
@@ -1665,10 +1667,11 @@ struct  Temporal__Api__Workflowservice__V1__UpdateWorkflowExecutionResponse
   ProtobufCBinaryData outcome;
   Temporal__Api__Enums__V1__UpdateWorkflowExecutionLifecycleStage stage;
   Temporal__Api__Common__V1__Link *link;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__UPDATE_WORKFLOW_EXECUTION_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__update_workflow_execution_response__descriptor) \
-    , NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED, NULL }
+    , NULL, {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED, NULL, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateRequest
@@ -1690,10 +1693,11 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowExecutionUpdateResponse
   ProtobufCBinaryData outcome;
   Temporal__Api__Enums__V1__UpdateWorkflowExecutionLifecycleStage stage;
   Temporal__Api__Update__V1__UpdateRef *update_ref;
+  ProtobufCBinaryData propagated_nexus_serialization_context;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_EXECUTION_UPDATE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_execution_update_response__descriptor) \
-    , {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED, NULL }
+    , {0,NULL}, TEMPORAL__API__ENUMS__V1__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE__UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_UNSPECIFIED, NULL, {0,NULL} }
 
 
 typedef enum {
@@ -5428,6 +5432,38 @@ struct Temporal__Api__Workflowservice__V1__WorkflowService_Service
                                     const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                     Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
                                     void *closure_data);
+  void (*start_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                          const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *input,
+                                          Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse_Closure closure,
+                                          void *closure_data);
+  void (*describe_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                             const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *input,
+                                             Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse_Closure closure,
+                                             void *closure_data);
+  void (*poll_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                         const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *input,
+                                         Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse_Closure closure,
+                                         void *closure_data);
+  void (*list_nexus_operation_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                          const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *input,
+                                          Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse_Closure closure,
+                                          void *closure_data);
+  void (*count_nexus_operation_executions)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                           const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *input,
+                                           Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse_Closure closure,
+                                           void *closure_data);
+  void (*request_cancel_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                                   const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *input,
+                                                   Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse_Closure closure,
+                                                   void *closure_data);
+  void (*terminate_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                              const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *input,
+                                              Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse_Closure closure,
+                                              void *closure_data);
+  void (*delete_nexus_operation_execution)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
+                                           const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *input,
+                                           Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse_Closure closure,
+                                           void *closure_data);
   void (*poll_nexus_task_queue)(Temporal__Api__Workflowservice__V1__WorkflowService_Service *service,
                                 const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
                                 Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,
@@ -5719,6 +5755,14 @@ void temporal__api__workflowservice__v1__workflow_service__init (Temporal__Api__
       function_prefix__ ## scan_workflow_executions,\
       function_prefix__ ## get_search_attributes,\
       function_prefix__ ## count_workflow_executions,\
+      function_prefix__ ## start_nexus_operation_execution,\
+      function_prefix__ ## describe_nexus_operation_execution,\
+      function_prefix__ ## poll_nexus_operation_execution,\
+      function_prefix__ ## list_nexus_operation_executions,\
+      function_prefix__ ## count_nexus_operation_executions,\
+      function_prefix__ ## request_cancel_nexus_operation_execution,\
+      function_prefix__ ## terminate_nexus_operation_execution,\
+      function_prefix__ ## delete_nexus_operation_execution,\
       function_prefix__ ## poll_nexus_task_queue,\
       function_prefix__ ## respond_nexus_task_completed,\
       function_prefix__ ## respond_nexus_task_failed,\
@@ -5906,6 +5950,38 @@ void temporal__api__workflowservice__v1__workflow_service__count_workflow_execut
                                                                                      const Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsRequest *input,
                                                                                      Temporal__Api__Workflowservice__V1__CountWorkflowExecutionsResponse_Closure closure,
                                                                                      void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__start_nexus_operation_execution(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__StartNexusOperationExecutionResponse_Closure closure,
+                                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__describe_nexus_operation_execution(ProtobufCService *service,
+                                                                                              const Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionRequest *input,
+                                                                                              Temporal__Api__Workflowservice__V1__DescribeNexusOperationExecutionResponse_Closure closure,
+                                                                                              void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__poll_nexus_operation_execution(ProtobufCService *service,
+                                                                                          const Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionRequest *input,
+                                                                                          Temporal__Api__Workflowservice__V1__PollNexusOperationExecutionResponse_Closure closure,
+                                                                                          void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__list_nexus_operation_executions(ProtobufCService *service,
+                                                                                           const Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsRequest *input,
+                                                                                           Temporal__Api__Workflowservice__V1__ListNexusOperationExecutionsResponse_Closure closure,
+                                                                                           void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__count_nexus_operation_executions(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__CountNexusOperationExecutionsResponse_Closure closure,
+                                                                                            void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__request_cancel_nexus_operation_execution(ProtobufCService *service,
+                                                                                                    const Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionRequest *input,
+                                                                                                    Temporal__Api__Workflowservice__V1__RequestCancelNexusOperationExecutionResponse_Closure closure,
+                                                                                                    void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__terminate_nexus_operation_execution(ProtobufCService *service,
+                                                                                               const Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionRequest *input,
+                                                                                               Temporal__Api__Workflowservice__V1__TerminateNexusOperationExecutionResponse_Closure closure,
+                                                                                               void *closure_data);
+void temporal__api__workflowservice__v1__workflow_service__delete_nexus_operation_execution(ProtobufCService *service,
+                                                                                            const Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionRequest *input,
+                                                                                            Temporal__Api__Workflowservice__V1__DeleteNexusOperationExecutionResponse_Closure closure,
+                                                                                            void *closure_data);
 void temporal__api__workflowservice__v1__workflow_service__poll_nexus_task_queue(ProtobufCService *service,
                                                                                  const Temporal__Api__Workflowservice__V1__PollNexusTaskQueueRequest *input,
                                                                                  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse_Closure closure,

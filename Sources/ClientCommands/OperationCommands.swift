@@ -1,0 +1,157 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// `raftoral operation …`, by the calls of Temporal's API.
+package struct OperationCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "operation", abstract: "Manage Nexus operations without a workflow.",
+        subcommands: [Describe.self, List.self, Cancel.self, Terminate.self, Delete.self])
+
+    package init() {}
+
+    struct Target: ParsableArguments {
+        @Argument(help: "The operation's id.") var id: String
+        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var runID: String = ""
+        @OptionGroup var scope: NamespaceOption
+    }
+
+    struct Describe: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Show an operation, and why it waits.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let answer = try await client.call(
+                Temporal.DescribeNexusOperationExecutionRequest(
+                    namespace: target.scope.name, operationID: target.id, runID: target.runID, includeOutcome: true))
+            let open = answer.outcome == nil ? [answer.runID] : []
+            let view = OperationView(answer, await client.waits(ofRuns: open, in: target.scope.namespace))
+            guard options.output == .table else { return Console.json(view) }
+            for line in view.lines { Console.show(line) }
+        }
+    }
+
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "List operations: the open ones first, newest first.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @Option(name: .shortAndLong, help: "A filter, such as \"Endpoint = 'payments'\".") var query: String = ""
+        @Option(help: "The number of operations, up to 1000.") var limit: Int32 = 100
+
+        func validate() throws {
+            guard (1...1_000).contains(limit) else { throw ValidationError("--limit is from 1 to 1000.") }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let page = try await client.call(
+                Temporal.ListNexusOperationExecutionsRequest(namespace: scope.name, pageSize: limit, query: query))
+            let open = page.operations.filter { $0.closeTime == nil }.map(\.runID)
+            let waits = await client.waits(ofRuns: open, in: scope.namespace)
+            let views = page.operations.map { OperationView($0, waits) }
+            guard options.output == .table else { return Console.json(["operations": views]) }
+            Console.table(
+                ["ID", "ENDPOINT", "OPERATION", "STATUS", "AGE", "WAITS FOR"],
+                views.map {
+                    [
+                        $0.operationID, $0.endpoint, "\($0.service)/\($0.operation)", $0.status,
+                        age($0.startedMilliseconds, waits.nowMilliseconds), waits[$0.runID].map(waits.text) ?? "",
+                    ]
+                })
+        }
+    }
+
+    struct Cancel: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "Ask the handler of an operation to end it.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @Option(help: "Why.") var reason: String = ""
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.RequestCancelNexusOperationExecutionRequest(
+                namespace: target.scope.name, operationID: target.id, runID: target.runID, requestID: UUID().uuidString,
+                reason: reason)
+            _ = try await client.call(request, kind: .write)
+            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is asked to end")
+        }
+    }
+
+    struct Terminate: ClientCommand {
+        static let configuration = CommandConfiguration(abstract: "End an operation at once. Its handler continues.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+        @Option(help: "Why.") var reason: String = ""
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.TerminateNexusOperationExecutionRequest(
+                namespace: target.scope.name, operationID: target.id, runID: target.runID, identity: "raftoral",
+                requestID: UUID().uuidString, reason: reason)
+            _ = try await client.call(request, kind: .write)
+            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is terminated")
+        }
+    }
+
+    struct Delete: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Terminate an operation unless it has ended, and remove it.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.DeleteNexusOperationExecutionRequest(
+                namespace: target.scope.name, operationID: target.id, runID: target.runID)
+            _ = try await client.call(request, kind: .write)
+            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is deleted")
+        }
+    }
+}
+
+/// An operation as commands print it. A list has no attempt and no outcome.
+private struct OperationView: Encodable {
+    var operationID, runID, endpoint, service, operation, status: String
+    var startedMilliseconds: Int64
+    var wait: WaitView?
+    var attempt: Int32?
+    var result: ActivityView.Value?
+    var failure: String?
+
+    init(_ info: Temporal.NexusOperationExecutionListInfo, _ waits: Waits) {
+        (operationID, runID, status) = (info.operationID, info.runID, "\(info.status)")
+        (endpoint, service, operation) = (info.endpoint, info.service, info.operation)
+        (startedMilliseconds, wait) = (info.scheduleTime?.milliseconds ?? 0, waits[info.runID].map(WaitView.init))
+    }
+
+    init(_ answer: Temporal.DescribeNexusOperationExecutionResponse, _ waits: Waits) {
+        let info = answer.info ?? .init()
+        self.init(
+            .init(
+                operationID: info.operationID, runID: info.runID, endpoint: info.endpoint, service: info.service,
+                operation: info.operation, scheduleTime: info.scheduleTime, status: info.status), waits)
+        attempt = info.attempt
+        switch answer.outcome {
+        case .result(let bytes):
+            let payloads = Temporal.Payloads(payloads: [(try? Temporal.Payload(decoding: bytes)) ?? .init()])
+            result = ActivityView.Value.list(payloads.encoded()).first
+        case .failure(let bytes): failure = (try? Temporal.Failure(decoding: bytes))?.message ?? ""
+        case nil: break
+        }
+    }
+
+    var lines: [String] {
+        let optional: [String?] = [
+            wait.map { $0.isStuck ? "stuck: \($0.summary)" : "waits for \($0.summary)" },
+            wait.flatMap { $0.remedy.isEmpty ? nil : "  → \($0.remedy)" },
+            result.map { "result \(payloadText($0.payload))" }, failure.map { "failure \($0)" },
+        ]
+        return [
+            "\(operationID), run \(runID): \(service)/\(operation) at \(endpoint)",
+            "status \(status), attempt \(attempt ?? 0)",
+        ] + optional.compactMap { $0 }
+    }
+}

@@ -1,0 +1,185 @@
+import RaftoralBase
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+// A Nexus operation without a workflow is a run with one operation and no workflow task. Its history has the event that schedules
+// the operation, and at its end one with the outcome. No caller reads these events.
+extension ExecutionMachine {
+    func apply(
+        _ start: ExecutionCommand.StartStandaloneOperation, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        guard rules.hasNexus else { throw .outdated }
+        let request = start.request
+        if let last = lookUp(.operation, id: request.operationID), try request.gets(last) {
+            return .started(last.id.index, runID: last.state.runID, isNew: false)
+        }
+        if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
+        if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
+        guard endpoints[name: request.endpoint] != nil else {
+            throw .notFound("could not find Nexus endpoint by name: \(request.endpoint)")
+        }
+        try requireCapacity(change)
+        var attributes = request.searchAttributes
+        attributes?.addTypes(searchAttributes)
+        // Lists find the operation, the endpoint and the service in the columns of the type, the queue and the root.
+        var state = ExecutionState(
+            runID: start.runID,
+            request: .init(
+                workflowID: request.operationID, workflowType: .init(name: request.operation),
+                taskQueue: .init(name: request.endpoint), requestID: request.requestID, searchAttributes: attributes),
+            status: .running, startedMilliseconds: change.now, root: .init(workflowID: request.service),
+            executionMilliseconds: change.now)
+        state.standalone = .operation(StandaloneOperation(identity: request.identity))
+        return update(insert(state, change), &change) { run, change in
+            run.schedule(request.command, 0, request.userMetadata, links: request.links, change)
+            return .started(run.id.index, runID: start.runID, isNew: true)
+        }
+    }
+
+    func apply(
+        _ request: Temporal.RequestCancelNexusOperationExecutionRequest, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try find(.operation, id: request.operationID, runID: request.runID)
+        let earlier = run.standaloneOperation.cancelRequestID
+        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        guard try run.openOperation().cancellation == nil else {
+            throw .precondition("cancellation already requested with request ID \(earlier)")
+        }
+        return update(run, &change) { run, change in
+            run.standaloneOperation.cancelRequestID = request.requestID
+            run.standaloneOperation.cancelReason = request.reason
+            run.state.operations[0].requestCancel(eventID: 0, completedID: 0, at: change.now)
+            return .done
+        }
+    }
+
+    func apply(
+        _ request: Temporal.TerminateNexusOperationExecutionRequest, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try find(.operation, id: request.operationID, runID: request.runID)
+        let earlier = run.standaloneOperation.terminateRequestID
+        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        _ = try run.openOperation()
+        return update(run, &change) { run, change in
+            run.standaloneOperation.terminateRequestID = request.requestID
+            run.terminateOperation(reason: request.reason, identity: request.identity, change)
+            return .done
+        }
+    }
+
+    func apply(
+        _ request: Temporal.DeleteNexusOperationExecutionRequest, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        update(try find(.operation, id: request.operationID, runID: request.runID), &change) { run, change in
+            run.terminateOperation(reason: "Delete operation execution", identity: Self.identity, change)
+            run.state.isDeleted = true
+            return .done
+        }
+    }
+}
+
+extension Execution {
+    /// Empty for a run of another kind.
+    package internal(set) var standaloneOperation: StandaloneOperation {
+        get { if case .operation(let operation) = state.standalone { operation } else { StandaloneOperation() } }
+        set { state.standalone = .operation(newValue) }
+    }
+
+    fileprivate func openOperation() throws(ExecutionRejection) -> PendingOperation {
+        guard let operation = state.operations.first else {
+            throw .precondition("operation already completed: '\(request.workflowID)' is \(state.status)")
+        }
+        return operation
+    }
+
+    /// What a workflow would find in its history.
+    func recordStandalone(_ steps: [OperationStep], of operation: PendingOperation, _ change: borrowing Change) {
+        for step in steps {
+            switch step {
+            case .started(let outcome): standaloneOperation.links += outcome.links
+            case .ended(let outcome):
+                standaloneOperation.links += outcome.links
+                let status: Temporal.WorkflowExecutionStatus =
+                    switch outcome.kind {
+                    case .completed: .completed
+                    case .canceled: .canceled
+                    case .timedOut: .timedOut
+                    default: .failed
+                    }
+                end(operation, as: status, with: outcome.content, change)
+            case .cancellationAnswered: continue
+            }
+        }
+    }
+
+    /// Its handler does not hear of it.
+    fileprivate func terminateOperation(reason: String, identity: String, _ change: borrowing Change) {
+        guard let operation = state.operations.first else { return }
+        // The field of temporal.api.failure.v1.TerminatedFailureInfo.
+        var info = ProtobufWriter()
+        info.text(1, identity)
+        let failure = Temporal.Failure(message: reason, failureInfo: .terminatedFailureInfo(info.bytes))
+        end(operation, as: .terminated, with: failure.encoded(), change)
+    }
+
+    /// - Parameter content: the result, or a failure.
+    private func end(
+        _ operation: PendingOperation, as status: Temporal.WorkflowExecutionStatus, with content: [UInt8],
+        _ change: borrowing Change
+    ) {
+        standaloneOperation.ended = [operation]
+        close(
+            status,
+            status == .completed
+                ? .nexusOperationCompletedEventAttributes(.init(result: content))
+                : .nexusOperationFailedEventAttributes(.init(failure: content)), change)
+    }
+
+    /// Of an operation without a workflow. Nil: it has not ended.
+    package var operationOutcome: Temporal.PollNexusOperationExecutionResponse.Outcome? {
+        switch isRunning ? nil : history.event(history.count)?.attributes {
+        case .nexusOperationCompletedEventAttributes(let end): .result(end.result)
+        case .nexusOperationFailedEventAttributes(let end): .failure(end.failure)
+        default: nil
+        }
+    }
+}
+
+extension StandaloneOperation {
+    var byteCount: Int {
+        let texts = identity.utf8.count + cancelReason.utf8.count + cancelRequestID.utf8.count
+        return links.reduce(200 + texts + (ended.first?.byteCount ?? 0)) { $0 + $1.count }
+    }
+}
+
+extension Temporal.StartNexusOperationExecutionRequest {
+    /// The same operation as a workflow asks for it.
+    fileprivate var command: Temporal.ScheduleNexusOperationCommandAttributes {
+        .init(
+            endpoint: endpoint, service: service, operation: operation, input: input,
+            scheduleToCloseTimeout: scheduleToCloseTimeout, nexusHeader: nexusHeader,
+            scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout)
+    }
+
+    /// Whether it gets the last run of its id instead of a new one.
+    fileprivate func gets(_ last: Execution) throws(ExecutionRejection) -> Bool {
+        if last.request.requestID.isExactly(requestID) || last.isRunning && idConflictPolicy == .useExisting {
+            return true
+        }
+        let isForbidden =
+            last.isRunning || idReusePolicy == .rejectDuplicate
+            || idReusePolicy == .allowDuplicateFailedOnly && last.state.status == .completed
+        guard isForbidden else { return false }
+        throw .standaloneExists(.operation, runID: last.state.runID, startRequestID: last.request.requestID)
+    }
+}
+
+extension Validation {
+    public static func start(_ start: Temporal.StartNexusOperationExecutionRequest) -> String? {
+        if start.operationID.isEmpty { return "operation_id is required" }
+        if start.endpoint.isEmpty { return "endpoint is required" }
+        if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
+        if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
+        return operation(start.command) ?? event(start.input.count + start.userMetadata.count)
+    }
+}

@@ -1,0 +1,99 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The calls for Nexus operations without a workflow. The engine has them as runs of a kind of their own.
+struct OperationCalls {
+    let workflows: Workflows
+
+    private var lists: VisibilityCalls { VisibilityCalls(workflows: workflows, kind: .operation) }
+
+    func register(on router: Router) {
+        router.serve(start)
+        router.serve(poll)
+        router.serve(describe)
+        router.serve(list)
+        router.serve(count)
+        router.serve(requestCancel)
+        router.serve(terminate)
+        router.serve(delete)
+    }
+
+    private func start(_ call: any ServiceCall, _ asked: Temporal.StartNexusOperationExecutionRequest) {
+        guard call.accept(unless: Validation.start(asked)) else { return }
+        var request = asked
+        request.namespace = ""
+        if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }
+        let start = ExecutionCommand.StartStandaloneOperation(runID: workflows.node.makeRunID(), request: request)
+        workflows.execute(.startStandaloneOperation(start), in: asked.namespaceName, for: call) { result in
+            guard case .started(_, let runID, let isNew, _) = result else { return nil }
+            return Temporal.StartNexusOperationExecutionResponse(runID: runID, started: isNew)
+        }
+    }
+
+    // MARK: - Reading
+
+    private func poll(_ call: any ServiceCall, _ request: Temporal.PollNexusOperationExecutionRequest) {
+        let name = StandaloneName(.operation, id: request.operationID, runID: request.runID, in: request.namespaceName)
+        switch request.waitStage {
+        case .unspecified, .closed: workflows.awaitEnd(of: name, for: call) { $0.operationProgress }
+        case .started:
+            workflows.awaitState(of: name, for: call) {
+                $0.state.operations.first?.isStarted == false ? nil : $0.operationProgress
+            }
+        case .unrecognized: call.fail(.invalidArgument, "wait_stage has an unknown value")
+        }
+    }
+
+    private func describe(_ call: any ServiceCall, _ request: Temporal.DescribeNexusOperationExecutionRequest) {
+        let name = StandaloneName(.operation, id: request.operationID, runID: request.runID, in: request.namespaceName)
+        workflows.awaitChange(of: name, after: request.longPollToken, for: call) { [workflows] run, token in
+            var description = run.operationDescription(request, now: workflows.group.milliseconds)
+            description.longPollToken = token
+            return description
+        }
+    }
+
+    private func list(_ call: any ServiceCall, _ request: Temporal.ListNexusOperationExecutionsRequest) {
+        guard let filter = lists.filter(request.query, call) else { return }
+        lists.list(
+            filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call,
+            row: { $0.operationListInfo.encoded() })
+    }
+
+    private func count(_ call: any ServiceCall, _ request: Temporal.CountNexusOperationExecutionsRequest) {
+        lists.count(request.query, in: request.namespaceName, for: call)
+    }
+
+    // MARK: - Ending
+
+    private func accept(_ call: any ServiceCall, _ id: String) -> Bool {
+        call.accept(unless: id.isEmpty ? "operation ID is required" : nil)
+    }
+
+    private func requestCancel(_ call: any ServiceCall, _ request: Temporal.RequestCancelNexusOperationExecutionRequest)
+    {
+        guard accept(call, request.operationID) else { return }
+        let command = ExecutionCommand.cancelStandaloneOperation(.init(request: request))
+        workflows.execute(command, in: request.namespaceName, for: call) { _ in
+            Temporal.RequestCancelNexusOperationExecutionResponse()
+        }
+    }
+
+    private func terminate(_ call: any ServiceCall, _ request: Temporal.TerminateNexusOperationExecutionRequest) {
+        guard accept(call, request.operationID) else { return }
+        let command = ExecutionCommand.terminateStandaloneOperation(.init(request: request))
+        workflows.execute(command, in: request.namespaceName, for: call) { _ in
+            Temporal.TerminateNexusOperationExecutionResponse()
+        }
+    }
+
+    private func delete(_ call: any ServiceCall, _ request: Temporal.DeleteNexusOperationExecutionRequest) {
+        guard accept(call, request.operationID) else { return }
+        let command = ExecutionCommand.deleteStandaloneOperation(.init(request: request))
+        workflows.execute(command, in: request.namespaceName, for: call) { _ in
+            Temporal.DeleteNexusOperationExecutionResponse()
+        }
+    }
+}

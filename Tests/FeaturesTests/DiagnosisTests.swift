@@ -37,12 +37,13 @@ extension ListedStore {
     }
 
     fileprivate func survey<Output: Sendable>(
-        after age: Int64, polled: [QueueReport] = [], isComplete: Bool = true,
+        after age: Int64, polled: [QueueReport] = [], isComplete: Bool = true, versions: QueueVersions? = nil,
         _ query: @escaping @Sendable (WaitSurvey) throws(StorageError) -> Output
     ) throws -> Output {
         let pollers = Pollers(
             GetPollersResponse(
-                queues: polled.map { PolledQueue(report: $0) }, isComplete: isComplete, nowMilliseconds: 1_000 + age))
+                queues: polled.map { PolledQueue(report: $0, versions: versions) }, isComplete: isComplete,
+                nowMilliseconds: 1_000 + age))
         scope.pollers = pollers
         return try read { search throws(StorageError) in
             try query(try WaitSurvey(of: [0], pollers, group: 1, search.database))
@@ -71,6 +72,30 @@ final class DiagnosisTests: XCTestCase {
         XCTAssertEqual(try reasons(60_000, QueueReport(name: "q")), [])
         XCTAssertEqual(try reasons(60_001, QueueReport(name: "q")), [.backlog])
         XCTAssertEqual(try reasons(60_001, QueueReport(name: "q", holdsTasksBack: true)), [.limit])
+    }
+
+    func testARunIsStuckWhileOnlyOtherVersionsThanItsOwnHaveWorkers() throws {
+        let pinned = ListedRun(type: "Order", queue: "q") {
+            $0.workflowTask = PendingWorkflowTask(attempt: 1, scheduledMilliseconds: 1_000)
+            $0.versioning = RunVersioning(behavior: .pinned, version: "shop.1")
+        }
+        let store = try ListedStore([pinned, .queued(in: "q")])
+        func problems(_ age: Int64, current: String, polled: String...) throws -> [Problem] {
+            let versions = QueueVersions(members: ["shop.1", "shop.2"], polled: polled, current: current)
+            return try store.survey(after: age, polled: [QueueReport(name: "q")], versions: versions) {
+                survey throws(StorageError) in try survey.overview([0: "default"])
+            }.problems
+        }
+        XCTAssertEqual(try problems(9_999, current: "shop.2", polled: "shop.2").count, 0)
+        XCTAssertEqual(try problems(10_000, current: "shop.2", polled: "shop.1", "shop.2").count, 0)
+        let ofPinned = try problems(10_000, current: "shop.2", polled: "shop.2")
+        XCTAssertEqual(ofPinned.map(\.cause), ["shop:1"])
+        XCTAssertEqual(try ofPinned.map { try store.list($0.query) }, [[1]])
+        XCTAssertTrue(ofPinned.allSatisfy { $0.summary.hasSuffix("The workflows are pinned to it.") })
+        for current in ["shop.2", ""] {
+            let ofOther = try problems(10_000, current: current, polled: "shop.1")
+            XCTAssertEqual(try ofOther.map { try store.list($0.query) }, [[2]])
+        }
     }
 
     func testWorkersWithoutAFreeSlotDoNotPollAndAreNotMissing() throws {

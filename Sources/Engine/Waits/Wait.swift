@@ -27,7 +27,7 @@ package struct Wait: Sendable {
     package var queue: String
     /// Only if it fails. Or the Nexus endpoint that fails or has not answered.
     package var failingActivity = ""
-    /// One of the constants, the type of the failure, or the version to which a queued run is pinned. Empty: it is not known.
+    /// One of the constants, the type of the failure, or the version to which the run is pinned. Empty: it is not known.
     package var cause = ""
 
     /// 0: the state does not tell.
@@ -77,7 +77,7 @@ extension Execution {
                 kind: .queuedWorkflowTask, queue: queue, cause: pinCause, sinceMilliseconds: task.scheduledMilliseconds)
         }
         if var wait = activityWait {
-            if wait.kind == .queuedActivity { wait.cause = pinCause }
+            if wait.kind == .queuedActivity || wait.kind == .activity { wait.cause = pinCause }
             return kind == .activity ? standaloneWait(wait) : wait
         }
         if let task = state.workflowTask {

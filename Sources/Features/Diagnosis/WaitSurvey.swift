@@ -82,11 +82,20 @@ struct WaitSurvey {
             else { continue }
             run.workflowHash = StableHash.workflow(run.request.workflowID, in: pollers.names[queue.namespace] ?? "")
             guard let goal = pollers.destination(of: run.route, in: queue), !goal.isPolled else { continue }
+            if queue.isForActivities, isBusy(queue, for: run, cause: entry.group.cause) { continue }
             unpolledVersions[entry.group.id] = goal.version
             if pollers.nowMilliseconds &- oldest.sinceMilliseconds >= Self.unpolledMillisecondsMax {
                 entries[place].reason = .noWorker
             }
         }
+    }
+
+    /// Workers without a free slot do not poll. Runs with the same cause have the same pin.
+    private func isBusy(_ queue: QueueName, for run: Execution, cause: String) -> Bool {
+        run.hasStartedActivity(in: queue)
+            || entries.contains {
+                $0.group.kind == .activity && $0.group.cause.isExactly(cause) && QueueName($0.group) == queue
+            }
     }
 
     /// All runs that wait in one queue have the same reason: that of its oldest task.
@@ -98,9 +107,7 @@ struct WaitSurvey {
         }
         let running = Set(entries.lazy.filter { $0.group.kind == .activity }.map { QueueName($0.group) })
         for (queue, task) in oldest where queue.isForActivities && pollers[queue] == nil {
-            let isRunning = try run(task.run)?.activities.contains {
-                $0.startedIndex > 0 && $0.attributes.taskQueue?.name.isExactly(queue.name.text) == true
-            }
+            let isRunning = try run(task.run)?.hasStartedActivity(in: queue)
             if running.contains(queue) || isRunning == true { busyQueues.insert(queue) }
         }
         for (place, entry) in entries.enumerated() where unpolledVersions[entry.group.id] == nil {
@@ -122,6 +129,12 @@ struct WaitSurvey {
             return age >= Self.unpolledMillisecondsMax ? .noWorker : .queued
         }
         return age <= Self.queuedMillisecondsMax ? .queued : report?.holdsTasksBack == true ? .limit : .backlog
+    }
+}
+
+extension Execution {
+    fileprivate func hasStartedActivity(in queue: QueueName) -> Bool {
+        activities.contains { $0.startedIndex > 0 && $0.attributes.taskQueue?.name.isExactly(queue.name.text) == true }
     }
 }
 

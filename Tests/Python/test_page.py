@@ -548,3 +548,12 @@ def test_one_request_explains_each_stuck_run_and_no_healthy_one(tab):
     tab.main.get_by_role("link", name="ordres", exact=True).click()
     tab.shows("No worker", 'Workers poll "orders"', within=tab.row("ordres"))
     tab.shows("orders-worker", "temporal-python", within=tab.main.locator(".workers"))
+
+
+def test_the_queues_have_the_versions_of_a_deployment_with_links_to_their_runs(tab, player):
+    version = {"deployment_name": "shop", "build_id": ODD}
+    player.call("SetWorkerDeploymentRampingVersion", **version, percentage=25, allow_no_pollers=True)
+    tab.open("queues")
+    tab.shows("Deployments", "Ramping 25 %", f"shop:{ODD}")
+    tab.main.get_by_role("link", name=f"shop:{ODD}").click()
+    expect(tab.page).to_have_url(re.compile("workflows.*TemporalWorkerDeploymentVersion"))

@@ -74,6 +74,7 @@ public struct Rules: Equatable, Sendable {
         case .start(var start):
             start.request.links = []
             start.request.onConflictOptions = nil
+            (start.request.versioningOverride, start.request.eagerWorkerDeploymentOptions) = ([], [])
             start.signal?.links = []
             start.update?.request?.dropNewFields()
             return .start(start)

@@ -249,7 +249,10 @@ extension ScheduleProgress {
         default:
             droppedCount += 1
             let reason =
-                if case .refused(.invalid(let reason)) = result { reason } else { "its namespace is deprecated" }
+                switch result {
+                case .refused(.invalid(let reason)), .refused(.precondition(let reason)): reason
+                default: "its namespace is deprecated"
+                }
             pause("paused because workflow \(workflow.workflowID) cannot start: \(reason)")
         }
         return true

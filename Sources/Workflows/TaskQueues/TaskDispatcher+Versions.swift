@@ -6,7 +6,11 @@ import RaftoralTemporalMessages
 // it. So a change of the routing writes no task: tasks move between the queues in memory, or these read the store again.
 extension TaskDispatcher {
     /// The queue whose workers get the task now.
-    func destination(of task: StoredTask) -> TaskQueueKey { destination(task.queue, task.route) }
+    func destination(of task: StoredTask) -> TaskQueueKey {
+        // An ended run stays pinned when all deployments are gone.
+        task.queue.kind == .workflow && !task.route.pin.isUnversioned
+            ? task.queue.of(task.route.pin) : destination(task.queue, task.route)
+    }
 
     func destination(_ queue: TaskQueueKey, _ route: @autoclosure () -> TaskRoute) -> TaskQueueKey {
         guard let type = queue.kind.type, let namespace = engine.namespaces[number: queue.namespace],

@@ -111,7 +111,7 @@ public final class ExecutionMachine {
         }
         noteOwner(of: run)
         if run.state.slot != nil || run.countedSlot != nil || !run.freedSlots.isEmpty { countSlots(of: run, &change) }
-        if run.state.versioningBox != nil { countPin(of: run, &change) }
+        if run.state.versioningBox != nil { countVersion(of: run, &change) }
         if !run.withdrawnActivities.isEmpty {
             change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
             run.withdrawnActivities = []

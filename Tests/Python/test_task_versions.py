@@ -215,6 +215,24 @@ def test_a_reset_keeps_the_pin_of_its_point_unless_an_operation_moves_the_run(p)
     assert p.status("v1") == "DRAINED"
 
 
+def test_an_auto_upgrading_run_does_not_keep_its_last_version_draining(p):
+    p.start()
+    p.work("v1", AUTO_UPGRADE)
+    p.route("v2")
+    wait_for("the version is drained", lambda: p.status("v1") == "DRAINED")
+    assert p.describe().workflow_execution_info.versioning_info.deployment_version.build_id == "v1"
+
+
+@pytest.mark.parametrize("build", ["v2", "v9"])
+def test_a_schedule_pins_its_runs_or_pauses_with_the_reason(p, build):
+    action = {"start_workflow": p.start_request(versioning_override=p.pin(build))}
+    p.call("CreateSchedule", schedule_id=p.name, schedule={"spec": {}, "action": action}, initial_patch={"trigger_immediately": {}})
+    if build == "v2":
+        assert first_event(p.take("v2")).versioning_override.pinned.version.build_id == "v2"
+    else:
+        p.until(lambda found: "is not present in task queue" in found.schedule.state.notes, "DescribeSchedule", schedule_id=p.name)
+
+
 def test_a_batch_job_moves_the_runs_of_a_version(p):
     for number in range(3):
         p.start(workflow_id=f"{p.name}{number}")
@@ -254,3 +272,15 @@ def test_a_new_leader_splits_the_stored_backlog_as_the_ramp_says(processes):
     assert p.status("v1") == "DRAINED"
     refusal = p.attempt("DeleteWorkerDeploymentVersion", deployment_version=p.version("v1"))
     assert "active pollers" in refusal.message
+
+
+def test_all_versions_share_the_limit_of_their_queue(p):
+    limit = {"update_queue_concurrency_limit": {"concurrency_limit": {"concurrent_tasks": 1}}}
+    p.call("UpdateTaskQueueConfig", task_queue=p.name, task_queue_type="TASK_QUEUE_TYPE_ACTIVITY", **limit)
+    for build in ("v1", "v2"):
+        p.start(workflow_id=p.name + build, versioning_override=p.pin(build))
+        p.work(build, PINNED, p.schedule())
+    first, second = p.take("v1", "Activity"), p.poll("v2", "Activity")
+    assert backlogs(p) == (0, 1)
+    p.call("RespondActivityTaskCompleted", task_token=first.task_token)
+    assert second.response().task_token

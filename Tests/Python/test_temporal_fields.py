@@ -210,14 +210,14 @@ def test_a_start_is_accepted_up_to_a_limit(call, fields, limit, words):
     assert words in failure(lambda: call.start(**fields(limit + 1))).details()
 
 
-CHILD = {"workflow_id": "c", "workflow_type": {"name": "T"}, "time_skipping_config": {"enabled": True}}
+RETRY = {"initiator": "CONTINUE_AS_NEW_INITIATOR_RETRY"}
 TIMER = {"timer_id": "t" * 1001, "start_to_fire_timeout": {"seconds": 1}}
 
 
 @pytest.mark.parametrize(
     ("command", "cause", "words"),
     [
-        ({"start_child_workflow_execution_command_attributes": CHILD}, "FEATURE_DISABLED", "no time skipping yet"),
+        ({"continue_as_new_workflow_execution_command_attributes": RETRY}, "FEATURE_DISABLED", "by continue-as-new yet"),
         ({"schedule_nexus_operation_command_attributes": {"service": "s" * 1001}}, "BAD_SCHEDULE_NEXUS_OPERATION_ATTRIBUTES", "length"),
         ({"start_timer_command_attributes": TIMER}, "BAD_START_TIMER_ATTRIBUTES", "TimerId length exceeds limit."),
         ({"cancel_timer_command_attributes": {"timer_id": "\0"}}, "WORKFLOW_WORKER_UNHANDLED_FAILURE", "timer_id"),

@@ -62,6 +62,7 @@ EXCEPTIONS = {
     "is deprecated, and the reset points have the build id": [
         "ResetPointInfo.binary_checksum", "WorkflowTaskStartedEventAttributes.worker_version",
     ],
+    "has no status, and is sent for a ramping version that has had no poll": ["WorkerDeploymentVersionSummary.drainage_info"],
     "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
     "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],

@@ -95,6 +95,21 @@ def test_the_oldest_unused_version_gives_its_place_to_version_101(p):
     assert len(builds(p)) == 100 and builds(p)[-3:] == ["b2", "b0", "polled"]
 
 
+def test_a_version_has_1000_queues(p):
+    def poll(number):
+        return p.poll("1", queue={"name": f"{p.name}{number}"})
+
+    for first in range(0, 1000, 100):
+        polls = [poll(number) for number in range(first, first + 100)]
+        p.until(
+            lambda found, count=first + 100: len(found.version_task_queues) == count,
+            "DescribeWorkerDeploymentVersion",
+            deployment_version=p.version("1"),
+        )
+        assert all(each.future.cancel() for each in polls)
+    assert "has 1000 task queues" in poll(1000).peek().message
+
+
 def test_metadata_is_kept_up_to_the_size_of_a_deployment(p):
     def update(**fields):
         return p.attempt("UpdateWorkerDeploymentVersionMetadata", deployment_version=p.version("1"), **fields)

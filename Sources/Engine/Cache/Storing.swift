@@ -129,7 +129,7 @@ extension ExecutionMachine {
     private func take(_ run: Execution, isNewest: Bool) {
         run.space = namespaces[number: run.state.namespace]
         (run.knownOwner, run.countedSlot) = (run.activeOwner, run.activeSlot)
-        run.countedVersion = run.neededVersion
+        run.countedVersion = run.versionUse
         cache.insert(run, isNewest: isNewest)
         noteDeadline(of: run)
     }

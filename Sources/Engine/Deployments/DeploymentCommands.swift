@@ -11,7 +11,7 @@ extension ExecutionMachine {
         let old = scope.deployments?[name]
         var edit = DeploymentEdit(
             name: name, record: old, index: change.index, now: change.now, namespace: scope.number,
-            pinnedCounts: scope.deployments?.pinnedCounts ?? [:], unpolledBuilds: command.unpolledBuildIDs)
+            runCounts: scope.deployments?.runCounts ?? [:], unpolledBuilds: command.unpolledBuildIDs)
         switch action {
         case .join(let join): try edit.apply(join)
         case .create(let request): try edit.apply(request)
@@ -57,7 +57,7 @@ private struct DeploymentEdit {
     let index: LogIndex
     let now: Int64
     let namespace: Namespace.Number
-    let pinnedCounts: [WorkerVersion: Int]
+    let runCounts: [VersionUse: Int]
     let unpolledBuilds: [String]
 
     private func existing() throws(ExecutionRejection) -> DeploymentRecord {
@@ -72,7 +72,9 @@ private struct DeploymentEdit {
                 routing: DeploymentRouting(changedIndex: index))
     }
 
-    private func pinnedCount(_ build: String) -> Int { pinnedCounts[.init(deployment: name, build: build)] ?? 0 }
+    private func pinnedCount(_ build: String) -> Int {
+        runCounts[VersionUse(.init(deployment: name, build: build), isPinned: true)] ?? 0
+    }
 
     /// The place of the version, which is added if need be.
     private func add(_ build: String, to record: inout DeploymentRecord) throws(ExecutionRejection) -> Int {

@@ -1,6 +1,21 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
+/// How an open run depends on a version.
+package struct VersionUse: Hashable, Comparable, Sendable {
+    package let version: WorkerVersion
+    /// False: the run has last been there, and its next task goes to its target.
+    package let isPinned: Bool
+
+    static let unversioned = VersionUse(.unversioned, isPinned: false)
+
+    package init(_ version: WorkerVersion, isPinned: Bool) { (self.version, self.isPinned) = (version, isPinned) }
+
+    package static func < (one: Self, other: Self) -> Bool {
+        (one.version, one.isPinned ? 1 : 0) < (other.version, other.isPinned ? 1 : 0)
+    }
+}
+
 /// The worker deployments of one namespace.
 package final class Deployments {
     /// Worker deployments of one namespace.
@@ -24,8 +39,8 @@ package final class Deployments {
     private var records: [UTF8Key: DeploymentRecord] = [:]
     /// Follows from the records.
     private(set) var routings: [Queue: QueueRouting] = [:]
-    /// Open runs that need each version. A deleted version keeps its count, because it may come back.
-    package fileprivate(set) var pinnedCounts: [WorkerVersion: Int] = [:]
+    /// Of open runs. A deleted version keeps its counts, because it may come back.
+    package fileprivate(set) var runCounts: [VersionUse: Int] = [:]
     private(set) var byteCount = 0
 
     package subscript(name: String) -> DeploymentRecord? { records[UTF8Key(name)] }
@@ -102,7 +117,7 @@ extension DeploymentRouting {
 package struct DeploymentChanges {
     package var deletedNamespaces: [Namespace.Number] = []
     package var records: [Namespace.Number: Set<UTF8Key>] = [:]
-    package var counts: [Namespace.Number: Set<WorkerVersion>] = [:]
+    package var counts: [Namespace.Number: Set<VersionUse>] = [:]
 
     package init() {}
 }
@@ -116,14 +131,12 @@ extension Namespace {
 
     func hasSameDeployments(as other: Namespace) -> Bool {
         let (own, theirs) = (deployments ?? Deployments(), other.deployments ?? Deployments())
-        return own.all == theirs.all && own.pinnedCounts == theirs.pinnedCounts && own.routings == theirs.routings
+        return own.all == theirs.all && own.runCounts == theirs.runCounts && own.routings == theirs.routings
     }
 
     package func restore(_ record: DeploymentRecord) { madeDeployments.replace(record.name, by: record) }
 
-    package func restore(pinnedCount: Int, of version: WorkerVersion) {
-        madeDeployments.pinnedCounts[version] = pinnedCount
-    }
+    package func restore(runCount: Int, of use: VersionUse) { madeDeployments.runCounts[use] = runCount }
 }
 
 extension ExecutionMachine {
@@ -135,18 +148,18 @@ extension ExecutionMachine {
     }
 
     /// Brings the counts up to a run that has changed. They make the drainage of a version exact.
-    func countPin(of run: Execution, _ change: inout Change) {
-        let (old, new) = (run.countedVersion, run.neededVersion)
+    func countVersion(of run: Execution, _ change: inout Change) {
+        let (old, new) = (run.countedVersion, run.versionUse)
         guard old != new, let namespace = run.space else { return }
         run.countedVersion = new
-        for (version, step) in [(old, -1), (new, 1)] where !version.isUnversioned {
+        for (use, step) in [(old, -1), (new, 1)] where !use.version.isUnversioned {
             let deployments = namespace.madeDeployments
-            let before = deployments.pinnedCounts[version] ?? 0
+            let before = deployments.runCounts[use] ?? 0
             let after = max(0, before + step)
-            deployments.pinnedCounts[version] = after == 0 ? nil : after
-            deploymentChanges.counts[namespace.number, default: []].insert(version)
-            guard before == 0 || after == 0, var record = deployments[version.deployment],
-                !record.isActive(version.build), let place = record.place(of: version.build)
+            deployments.runCounts[use] = after == 0 ? nil : after
+            deploymentChanges.counts[namespace.number, default: []].insert(use)
+            guard use.isPinned, before == 0 || after == 0, var record = deployments[use.version.deployment],
+                !record.isActive(use.version.build), let place = record.place(of: use.version.build)
             else { continue }
             record.versions[place].drainageMilliseconds = change.now
             keep(record, as: record.name, in: namespace, &change)

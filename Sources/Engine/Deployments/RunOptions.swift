@@ -17,6 +17,11 @@ extension Temporal.VersioningOverride {
         }
     }
 
+    mutating func fillOlderFields() {
+        if isAutoUpgrade { behavior = .autoUpgrade }
+        if isPinned { (behavior, pinnedVersion) = (.pinned, target.text) }
+    }
+
     var isPinned: Bool { if case .pinned? = self.override { true } else { false } }
     var isAutoUpgrade: Bool { if case .autoUpgrade? = self.override { true } else { false } }
 
@@ -130,7 +135,8 @@ extension ExecutionState {
         }
         guard newOverride != oldOverride || new != old else { return nil }
         var event = Temporal.WorkflowExecutionOptionsUpdatedEventAttributes(identity: identity)
-        if newOverride != oldOverride { force(newOverride, &event) }
+        // As with Temporal's server, the event also has an override that stays.
+        if newOverride != nil || oldOverride != nil { force(newOverride, &event) }
         if new != old { (request.priority, event.priority) = (new.encoded(), new.encoded()) }
         return .workflowExecutionOptionsUpdatedEventAttributes(event)
     }

@@ -50,8 +50,10 @@ extension RunVersioning {
     }
 
     package var info: Temporal.WorkflowExecutionVersioningInfo? {
-        guard !version.isEmpty || forced != nil || isMoving else { return nil }
+        guard !version.isEmpty || self.forced != nil || isMoving else { return nil }
         let next = WorkerVersion(nextVersion)
+        var forced = self.forced
+        forced?.fillOlderFields()
         return .init(
             behavior: behavior, version: version, deploymentVersion: WorkerVersion(version).message,
             versioningOverride: forced,
@@ -85,10 +87,11 @@ extension Execution {
     /// While it is moving to another version, its activities are in no queue.
     package var isMoving: Bool { state.versioningBox != nil && state.versioning?.isMoving == true }
 
-    /// The version that it keeps from being drained. A worker that has its workflow task may yet pin it.
-    var neededVersion: WorkerVersion {
+    /// A run counts as pinned to the worker that has its workflow task, which may yet pin it.
+    var versionUse: VersionUse {
         guard let versioning = state.versioning, isRunning else { return .unversioned }
-        return versioning.pin.isUnversioned && isTaskOut ? WorkerVersion(versioning.taskVersion) : versioning.pin
+        guard versioning.pin.isUnversioned else { return VersionUse(versioning.pin, isPinned: true) }
+        return VersionUse(WorkerVersion(isTaskOut ? versioning.taskVersion : versioning.version), isPinned: isTaskOut)
     }
 
     // MARK: - Workflow tasks

@@ -52,7 +52,7 @@ public final class Execution {
     var freedSlots: [Slot] = []
     /// Under which the machine has counted it.
     var countedSlot: Slot?
-    var countedVersion = WorkerVersion.unversioned
+    var countedVersion = VersionUse.unversioned
     package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespace)
 
     init(id: RunID, state: ExecutionState) {

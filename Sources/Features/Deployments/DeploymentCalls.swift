@@ -40,7 +40,7 @@ struct DeploymentCalls {
     private func description(_ record: DeploymentRecord) -> DeploymentDescription {
         DeploymentDescription(
             record: record,
-            pinnedCounts: workflows.engine.namespaces[number: record.namespace]?.deployments?.pinnedCounts ?? [:],
+            runCounts: workflows.engine.namespaces[number: record.namespace]?.deployments?.runCounts ?? [:],
             nowMilliseconds: workflows.group.milliseconds)
     }
 

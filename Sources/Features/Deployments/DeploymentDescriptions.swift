@@ -6,8 +6,11 @@ import RaftoralTemporalMessages
 struct DeploymentDescription {
     typealias Summary = Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary
 
+    /// How long after its deactivation a version is draining for open auto-upgrading workflows that have last been on it.
+    private static let upgradeMillisecondsMax: Int64 = 5_000
+
     let record: DeploymentRecord
-    let pinnedCounts: [WorkerVersion: Int]
+    let runCounts: [VersionUse: Int]
     /// The drainage is always up to date.
     let nowMilliseconds: Int64
 
@@ -43,6 +46,13 @@ struct DeploymentDescription {
             rampingVersionSummary: summary(of: record.routing.rampingBuildID))
     }
 
+    /// Temporal's server calls every version draining at first, and clients expect that of one with open workflows.
+    private func isDraining(_ version: WorkerVersion, since milliseconds: Int64) -> Bool {
+        runCounts[VersionUse(version, isPinned: true)] != nil
+            || runCounts[VersionUse(version, isPinned: false)] != nil
+                && nowMilliseconds &- milliseconds < Self.upgradeMillisecondsMax
+    }
+
     private func summary(_ version: VersionRecord) -> Summary {
         let name = WorkerVersion(deployment: record.name, build: version.buildID)
         let status: Temporal.WorkerDeploymentVersionStatus =
@@ -51,7 +61,7 @@ struct DeploymentDescription {
             } else if name == record.ramping {
                 .ramping
             } else if version.drainageMilliseconds > 0 {
-                pinnedCounts[name] == nil ? .drained : .draining
+                isDraining(name, since: version.deactivatedMilliseconds) ? .draining : .drained
             } else {
                 version.queues.isEmpty ? .created : .inactive
             }

@@ -12,9 +12,10 @@ package final class WorkerDeployments: Feature {
             creation: """
                 CREATE TABLE IF NOT EXISTS deployments (
                     namespace INTEGER, name TEXT, record BLOB NOT NULL, PRIMARY KEY (namespace, name));
-                CREATE TABLE IF NOT EXISTS pinned_counts (
-                    namespace INTEGER, version TEXT, count INTEGER NOT NULL, PRIMARY KEY (namespace, version)) WITHOUT ROWID;
-                """, removal: "DELETE FROM deployments; DELETE FROM pinned_counts;")
+                CREATE TABLE IF NOT EXISTS version_counts (
+                    namespace INTEGER, version TEXT, pinned INTEGER, count INTEGER NOT NULL,
+                    PRIMARY KEY (namespace, version, pinned)) WITHOUT ROWID;
+                """, removal: "DELETE FROM deployments; DELETE FROM version_counts;")
     }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
@@ -22,9 +23,11 @@ package final class WorkerDeployments: Feature {
             let record = try DeploymentRecord(stored: row.bytes(0))
             engine.namespaces[number: record.namespace]?.restore(record)
         }
-        try stored?.database.each("SELECT namespace, version, count FROM pinned_counts") { row in
+        try stored?.database.each("SELECT namespace, version, count, pinned FROM version_counts") { row in
             engine.namespaces[number: Namespace.Number(clamping: row.integer(0))]?
-                .restore(pinnedCount: Int(Int32(clamping: row.integer(2))), of: WorkerVersion(row.text(1)))
+                .restore(
+                    runCount: Int(Int32(clamping: row.integer(2))),
+                    of: VersionUse(WorkerVersion(row.text(1)), isPinned: row.integer(3) == 1))
         }
     }
 
@@ -38,11 +41,11 @@ package final class WorkerDeployments: Feature {
         for namespace in batch.replacesMachine ? engine.namespaces.all : [] {
             guard let deployments = namespace.deployments else { continue }
             changes.records[namespace.number] = Set(deployments.all.map { UTF8Key($0.name) })
-            changes.counts[namespace.number] = Set(deployments.pinnedCounts.keys)
+            changes.counts[namespace.number] = Set(deployments.runCounts.keys)
         }
         for number in changes.deletedNamespaces {
             batch.execute("DELETE FROM deployments WHERE namespace = ?", .integer(Int64(number)))
-            batch.execute("DELETE FROM pinned_counts WHERE namespace = ?", .integer(Int64(number)))
+            batch.execute("DELETE FROM version_counts WHERE namespace = ?", .integer(Int64(number)))
         }
         for (number, names) in changes.records.ordered(by: { $0.key < $1.key }) {
             for name in names.ordered() {
@@ -55,14 +58,16 @@ package final class WorkerDeployments: Feature {
                 }
             }
         }
-        for (number, versions) in changes.counts.ordered(by: { $0.key < $1.key }) {
-            for version in versions.ordered() {
-                let key: [StateValue] = [.integer(Int64(number)), .text(version.text)]
-                if let count = engine.namespaces[number: number]?.deployments?.pinnedCounts[version] {
+        for (number, uses) in changes.counts.ordered(by: { $0.key < $1.key }) {
+            for use in uses.ordered() {
+                let key: [StateValue] = [
+                    .integer(Int64(number)), .text(use.version.text), .integer(use.isPinned ? 1 : 0),
+                ]
+                if let count = engine.namespaces[number: number]?.deployments?.runCounts[use] {
                     batch.execute(
-                        "INSERT OR REPLACE INTO pinned_counts VALUES (?, ?, ?)", key + [.integer(Int64(count))])
+                        "INSERT OR REPLACE INTO version_counts VALUES (?, ?, ?, ?)", key + [.integer(Int64(count))])
                 } else {
-                    batch.execute("DELETE FROM pinned_counts WHERE namespace = ? AND version = ?", key)
+                    batch.execute("DELETE FROM version_counts WHERE namespace = ? AND version = ? AND pinned = ?", key)
                 }
             }
         }

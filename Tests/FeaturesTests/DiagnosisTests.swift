@@ -80,7 +80,7 @@ final class DiagnosisTests: XCTestCase {
             $0.versioning = RunVersioning(behavior: .pinned, version: "shop.1")
         }
         let store = try ListedStore([pinned, .queued(in: "q")])
-        func problems(_ age: Int64, current: String, polled: String...) throws -> [Problem] {
+        func problems(_ age: Int64, current: String, polled: String...) throws -> [WorkflowProblem] {
             let versions = QueueVersions(members: ["shop.1", "shop.2"], polled: polled, current: current)
             return try store.survey(after: age, polled: [QueueReport(name: "q")], versions: versions) {
                 survey throws(StorageError) in try survey.overview([0: "default"])

@@ -56,16 +56,29 @@ package final class Deployments {
         let old = self[name]
         records[UTF8Key(name)] = record
         byteCount += (record?.encoded().count ?? 0) - (old?.encoded().count ?? 0)
-        var own: [Queue: [WorkerVersion]] = [:]
-        for version in old?.versions ?? [] { for queue in version.queues { own[Queue(queue.name, queue.type)] = [] } }
+        var affected: [Queue: [WorkerVersion]] = [:]
+        func touch(_ queue: VersionQueue, _ body: (inout [WorkerVersion]) -> Void) {
+            let key = Queue(queue.name, queue.type)
+            body(&affected[key, default: routings[key]?.members ?? []])
+        }
+        // A version only ever gains queues, at the end of its list.
+        var former = Dictionary((old?.versions ?? []).map { (UTF8Key($0.buildID), $0.queues) }) { first, _ in first }
         for version in record?.versions ?? [] {
             let member = WorkerVersion(deployment: name, build: version.buildID)
-            for queue in version.queues { own[Queue(queue.name, queue.type), default: []].append(member) }
+            let known = former.removeValue(forKey: UTF8Key(version.buildID)) ?? []
+            for queue in version.queues.dropFirst(known.count) { touch(queue) { $0.append(member) } }
+            guard old?.routing != record?.routing,
+                [old, record].contains(where: { $0?.isActive(version.buildID) == true })
+            else { continue }
+            for queue in known { touch(queue) { _ in } }
+        }
+        for (build, queues) in former {
+            let member = WorkerVersion(deployment: name, build: build.text)
+            for queue in queues { touch(queue) { $0.removeAll { $0 == member } } }
         }
         var changed: Set<UTF8Key> = []
-        for (queue, members) in own {
-            let others = routings[queue]?.members.filter { !$0.deployment.isExactly(name) } ?? []
-            let routing = routing(among: (others + members).ordered())
+        for (queue, members) in affected {
+            let routing = routing(among: members.ordered())
             if routings[queue] != routing { changed.insert(queue.name) }
             routings[queue] = routing
         }

@@ -52,6 +52,9 @@ struct CarriedQueries {
         return waiting.filter { $0.index < task.startedIndex }.map { ($0.id, $0.query) }
     }
 
+    /// A worker has got the query as a task of its own. Only the leader knows that.
+    mutating func drop(_ id: String, of run: LogIndex) { remove(of: run) { $0.id == id } }
+
     mutating func dropExpired(now: Nanoseconds) {
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(1)

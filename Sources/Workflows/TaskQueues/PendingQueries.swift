@@ -174,6 +174,7 @@ final class PendingQueries {
             return false
         }
         query.isOut = true
+        if query.isAnnounced { dispatcher.carriedQueries.drop("\(number)", of: run.id.index) }
         retryLater(number, query, after: query.patience)
         // A long replay takes its time.
         query.patience = min(2 * query.patience, .seconds(60))

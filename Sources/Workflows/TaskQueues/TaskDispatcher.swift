@@ -33,7 +33,7 @@ final class TaskDispatcher {
     var recentTasks = RecentTasks()
     lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
-    private(set) lazy var carriedQueries = CarriedQueries(limits: node.limits.node)
+    lazy var carriedQueries = CarriedQueries(limits: node.limits.node)
 
     init(_ group: any Group, _ machine: EngineMachine) {
         node = group.node

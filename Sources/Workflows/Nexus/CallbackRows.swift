@@ -56,7 +56,7 @@ extension Execution {
                 key: [
                     .integer(Int64(state.namespace)), .text(""), .integer(FailingCallbacks.kind), .integer(0),
                     .text(callback.origin), .integer(since), .number(id.index.rawValue), .integer(Int64(place)),
-                ], content: [.integer(0), .integer(0), .null, .null])
+                ], content: NexusRow.noContent)
         }
     }
 }

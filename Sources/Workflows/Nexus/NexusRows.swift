@@ -23,12 +23,15 @@ struct NexusRow: Sendable {
     private static let kind: Int64 = 5
     private static let condition = "namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0 AND fairness_key"
 
+    /// The columns that only the tasks of workers use.
+    static let noContent: [StateValue] = [.integer(0), .integer(0), .null, .null, .null, .integer(0)]
+
     var taskRow: TaskRow {
         TaskRow(
             key: [
                 .integer(Int64(lane.namespace)), .text(""), .integer(Self.kind), .integer(0), .text(lane.endpoint.text),
                 .integer(position.dueMilliseconds), .number(position.run.rawValue), .integer(position.scheduledEventID),
-            ], content: [.integer(0), .integer(0), .null, .null, .null, .integer(0)])
+            ], content: Self.noContent)
     }
 
     /// The lanes that have attempts. Each takes one seek.

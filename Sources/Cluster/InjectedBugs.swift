@@ -6,6 +6,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
 
     public init(rawValue: UInt64) { self.rawValue = rawValue }
 
+    /// A callback to a URL counts as delivered when no response has come.
+    public static let dropsUnansweredCallbacks = NodeInjectedBugs(rawValue: 1 << 56)
     /// Reads are answered from whatever this node knows.
     public static let readsWithoutBarrier = NodeInjectedBugs(rawValue: 1 << 0)
     /// What the log says of term and vote is not believed after a restart.

@@ -70,7 +70,8 @@ final class SimulatedMember {
         if let nodeID { simulation.checker.lifeBegins(nodeID) }
         let interface = simulation.network.interface(of: loop)
         simulation.network.hostUp(host)
-        let environment = loop.environment(network: interface, disk: machineDisk, randomSeed: random.next())
+        var environment = loop.environment(network: interface, disk: machineDisk, randomSeed: random.next())
+        environment.httpClient = SimulatedHTTPClient(simulation, loop)
         let configuration = simulation.configuration(of: self)
         let bound = LoopBound((member: self, environment: environment, life: life), to: loop)
         loop.start {

@@ -75,6 +75,8 @@ final class Simulation {
     private var scenarios: Scenarios?
     private(set) lazy var operators = OperatorMachine(self)
     var statistics = SimulationStatistics()
+    /// Outside the cluster, by their hosts.
+    var servers: [String: SimulatedHTTPClient.Server] = [:]
     /// Faults continue, or have ended.
     private(set) var isRough = false
     private var usedIDs: [NodeID: Int] = [:]
@@ -344,6 +346,7 @@ final class Simulation {
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
         configuration.repairsFromPeers = isRepairing
+        configuration.allowedURLs = SimulatedHTTPClient.allowedURLs
         // What an older copy says to be durable is less than the node has promised.
         configuration.observer = isStartingCopy(member) && !isRepairing ? nil : checker
         configuration.injectedBugs = options.nodeBugs

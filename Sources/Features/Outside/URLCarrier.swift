@@ -1,6 +1,6 @@
 import DequeModule
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralTelemetry
 import RaftoralTemporalMessages
@@ -107,10 +107,11 @@ final class URLCarrier: NexusCarrier, GroupService {
                 timeout: .milliseconds(UInt64(clamping: task.timeoutMilliseconds)),
                 responseByteCountMax: NexusCall.responseByteCountMax)
             guard let client = node.environment.httpClient else { throw OutsideFailure("the node has no HTTP client") }
+            let isLossy = kind == .callback && node.configuration.injectedBugs.contains(.dropsUnansweredCallbacks)
             _ = client.post(request) { result in
                 switch result {
                 case .success(let response): finish(kind.outcome(of: response))
-                case .failure(let error): finish(.callError(error.description))
+                case .failure(let error): finish(isLossy ? NexusOutcome() : .callError(error.description))
                 }
             }
         } catch {

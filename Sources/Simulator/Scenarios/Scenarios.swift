@@ -38,13 +38,15 @@ public enum ScenarioKind: Sendable {
     case priorities
     /// A schedule acts each second, and backfills.
     case schedule
+    /// A workflow calls an operation at a URL, and has a callback to one.
+    case urls
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
         .pause, .operation,
         .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
-        .schedule,
+        .schedule, .urls,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -65,6 +67,7 @@ public enum ScenarioKind: Sendable {
         case .nexus: NexusScenario(client)
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
+        case .urls: URLScenario(client)
         }
     }
 }

@@ -6,7 +6,7 @@ import grpc
 import pytest
 from http_client import metric
 from nodes import Processes, free_port, leader_and_followers, wait_for
-from temporal_player import Player, command, payloads
+from temporal_player import LONG, Player, command, payloads
 from temporalio.api.common.v1 import Payload
 from temporalio.api.enums.v1 import CallbackState
 from test_security import make_certificates
@@ -80,6 +80,19 @@ def test_a_failure_is_json_and_an_encoded_result_is_sent_whole(p, server):
     p.complete(p.task(), command("complete_workflow_execution", result={"payloads": [secret]}))
     got = server.next().answer(200)
     assert (got.headers["content-type"], Payload.FromString(got.body)) == ("application/x-temporal-payload", secret)
+
+
+def test_a_swift_workflow_has_a_webhook_too(p, server):
+    start(p, server.url, workflow_type={"name": "fibonacci"}, task_queue={"name": "raftoral/functions"}, input=payloads({"n": 10}))
+    got = server.next().answer(200)
+    assert (got.headers["nexus-operation-state"], got.json) == ("succeeded", {"result": 55})
+
+
+def test_an_activity_without_a_workflow_has_a_webhook_too(p, server):
+    request = {"activity_id": p.name, "activity_type": {"name": "Pack"}, "task_queue": p.queue, "start_to_close_timeout": LONG}
+    p.until(lambda _: True, "StartActivityExecution", **request, **to(server.url))
+    p.call("RespondActivityTaskCompleted", task_token=p.activity_task().task_token, result=payloads("packed"))
+    assert [server.next().answer(status).json for status in (503, 200)] == ["packed"] * 2
 
 
 def test_a_refused_callback_is_not_sent_again(shared, p, server):

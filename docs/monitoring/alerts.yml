@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: "{{ $value }} workflows wait in {{ $labels.queue }} of {{ $labels.namespace }}: {{ $labels.reason }}"
           runbook: docs/operating/monitoring.md#raftoralbacklog
+      - alert: RaftoralCallbacksFail
+        expr: sum by (job) (raftoral_failing_callbacks) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} callbacks to URLs keep failing"
+          runbook: docs/operating/monitoring.md#raftoralcallbacksfail
       - alert: RaftoralNodeDown
         expr: up{job="raftoral"} == 0
         for: 1m

@@ -10,6 +10,7 @@ from temporal_player import LONG, SHORT, command, packed, payload, payloads
 from temporalio.api.enums.v1 import CallbackState, NexusOperationExecutionStatus, TimeoutType
 from temporalio.api.update import v1 as update
 from temporalio.api.workflowservice import v1 as service
+from url_server import URLServer
 
 Code = grpc.StatusCode
 
@@ -171,6 +172,38 @@ def test_an_update_that_a_reset_repeats_gives_its_result_once(p):
     p.tell(update.Response(meta={"update_id": "u"}, outcome={"failure": {"message": "no"}}))
     assert p.outcome().failure.message == "no"
     assert len(p.describe().callbacks) == 1
+
+
+def test_updates_and_activities_call_only_permitted_urls_and_again_after_a_restart(processes):
+    def to(url):
+        return {"request_id": "r", "completion_callbacks": [{"nexus": {"url": url}}]}
+
+    with URLServer() as server:
+        allowed = ("--allow-url", f"{server.url}/in/*")
+        node = processes.node("--bootstrap", *allowed).wait_until_running()
+        p = connect(node, "hooks")
+        activity = {"activity_id": "a", "activity_type": {"name": "Pack"}, "task_queue": p.queue, "start_to_close_timeout": LONG}
+        p.run()
+        assert p.update(to(f"{server.url}/other")).code == Code.INVALID_ARGUMENT
+        assert p.attempt("StartActivityExecution", **activity, **to(f"{server.url}/other")).code == Code.INVALID_ARGUMENT
+
+        p.call("StartActivityExecution", **activity, **to(f"{server.url}/in/activity"))
+        p.call("RespondActivityTaskCompleted", task_token=p.activity_task().task_token, result=payloads("packed"))
+        assert server.next().answer(200).json == "packed"
+        p.until(lambda found: found.callbacks[0].info.attempt, "DescribeActivityExecution", activity_id="a")
+
+        p.update(to(f"{server.url}/in/update"))
+        p.tell(update.Acceptance())
+        p.signal()
+        p.tell(update.Response(meta={"update_id": "u"}, outcome={"success": payloads(7)}))
+        assert server.next().json == 7
+        # Its outcome is no longer among the last events, which a node loads in any case.
+        p.signal(input=payloads("x" * 100_000))
+        p.complete(p.task())
+        p.call("CountWorkflowExecutions")
+        node.end()
+        processes.node(*allowed, port=node.port).wait_until_running()
+        assert server.next().answer(200).json == 7
 
 
 def test_a_workflow_signals_with_start_only_in_its_own_namespace(processes):

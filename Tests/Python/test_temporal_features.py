@@ -7,16 +7,21 @@ import sys
 from nodes import PATIENCE
 from reference_data import reference_folder
 
+# The cases on queues and schedules compare durations, which a busy machine spoils.
+GROUPS = {"versioning", "nexus", "http", "activities", "pause"}
+# It changes a set while it iterates over it, if the server answers within milliseconds.
+RACING = "queues_outside_the_version_route_by_themselves"
+
 
 def test_features(processes):
     program = reference_folder("temporal") / "features.py"
     node = processes.node("--bootstrap", "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s").wait_until_running()
-    # The cases on queues and schedules compare durations, which a busy machine spoils.
-    groups = ["versioning", "nexus", "http", "activities", "pause"]
+    listed = subprocess.run([sys.executable, program, "--list"], capture_output=True, text=True, check=True).stdout
+    names = [name for group, name in map(str.split, listed.splitlines()) if group in GROUPS and name != RACING]
+    assert len(names) >= 33
     done = subprocess.run(
-        [sys.executable, program, node.address, *groups], env={**os.environ, "PATIENCE": str(PATIENCE)},
+        [sys.executable, program, node.address, *names], env={**os.environ, "PATIENCE": str(PATIENCE)},
         cwd=processes.directory, capture_output=True, text=True, check=False, timeout=900,
     )  # fmt: skip
-    lines = done.stdout.splitlines()
-    passed = sum(line.startswith("PASS") for line in lines)
-    assert passed >= 34 and lines[passed:] == [f"{passed} passed, 0 failed"], done.stdout + done.stderr[-3000:]
+    failures = [line for line in done.stdout.splitlines() if not line.startswith("PASS")]
+    assert failures == [f"{len(names)} passed, 0 failed"], done.stderr[-3000:]

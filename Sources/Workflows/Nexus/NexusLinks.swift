@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 import RaftoralTransport
 
@@ -37,9 +38,9 @@ extension Temporal.NexusLink {
             )
         case nil: return nil
         }
-        let parameters = query.map { "\($0.name)=\(Self.escaped($0.value))" }.joined(separator: "&")
+        let parameters = query.map { "\($0.name)=\(OutsideURL.escaped($0.value))" }.joined(separator: "&")
         self.init(
-            url: Self.urlPrefix + (["namespaces"] + path).map(Self.escaped).joined(separator: "/")
+            url: Self.urlPrefix + (["namespaces"] + path).map(OutsideURL.escaped).joined(separator: "/")
                 + (query.isEmpty ? "" : "?" + parameters), type: Self.typePrefix + type)
     }
 
@@ -83,15 +84,6 @@ extension Temporal.NexusLink {
         case "RequestIdReference": return .requestIDRef(.init(requestID: query["requestID"] ?? "", eventType: type))
         default: return nil
         }
-    }
-
-    /// All but the unreserved characters of RFC 3986.
-    private static func escaped(_ text: String) -> String {
-        text.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            let isPlain = byte < 128 && (character.isLetter || character.isNumber || "-._~".contains(character))
-            return isPlain ? String(character) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-        }.joined()
     }
 
     private static func unescaped(_ bytes: [UInt8]) -> String {

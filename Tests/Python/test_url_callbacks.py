@@ -7,6 +7,7 @@ import pytest
 from http_client import metric
 from nodes import Processes, free_port, leader_and_followers, wait_for
 from temporal_player import LONG, Player, command, payloads
+from temporal_scenes import answer_update, update_messages, update_request
 from temporalio.api.common.v1 import Payload
 from temporalio.api.enums.v1 import CallbackState
 from test_security import make_certificates
@@ -93,6 +94,19 @@ def test_an_activity_without_a_workflow_has_a_webhook_too(p, server):
     p.until(lambda _: True, "StartActivityExecution", **request, **to(server.url))
     p.call("RespondActivityTaskCompleted", task_token=p.activity_task().task_token, result=payloads("packed"))
     assert [server.next().answer(status).json for status in (503, 200)] == ["packed"] * 2
+
+
+def test_an_update_reports_its_outcome_while_its_workflow_runs(p, server):
+    start(p)
+    p.complete(p.task())
+    request = update_request(p, "u")
+    request["request"] |= {"request_id": "1"} | to(server.url)
+    call = p.begin("UpdateWorkflowExecution", **request)
+    task = p.task()
+    answer_update(p, task, update_messages(task, "accept", "answer"))
+    call.response()
+    assert [server.next().answer(status).json for status in (503, 200)] == [1, 1]
+    callbacks(p, "SUCCEEDED", 2)
 
 
 def test_a_refused_callback_is_not_sent_again(shared, p, server):

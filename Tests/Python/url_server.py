@@ -68,6 +68,9 @@ class URLServer(http.server.ThreadingHTTPServer):
             self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
+    def handle_error(self, *_):
+        """Killed nodes reset their connections."""
+
     def next(self):
         return self.waiting.get(timeout=PATIENCE)
 

@@ -161,6 +161,8 @@ class Player:
         # Temporal's server keeps the task that was pending at the end of a run. We do not: no worker can get it.
         if found.workflow_execution_info.HasField("close_time"):
             found.ClearField("pending_workflow_task")
+        # Temporal's server gives them in any order.
+        found.pending_nexus_operations.sort(key=lambda operation: operation.scheduled_event_id)
         return found
 
     def history(self, having=None, **execution):

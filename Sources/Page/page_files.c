@@ -59,6 +59,10 @@ static const uint8_t file_main_js[] = {
 #embed "files/main.js"
 };
 
+static const uint8_t file_operations_js[] = {
+#embed "files/operations.js"
+};
+
 static const uint8_t file_overview_js[] = {
 #embed "files/overview.js"
 };
@@ -130,6 +134,7 @@ static const raftoral_page_file files[] = {
     {"endpoints.js", file_endpoints_js, sizeof file_endpoints_js},
     {"format.js", file_format_js, sizeof file_format_js},
     {"main.js", file_main_js, sizeof file_main_js},
+    {"operations.js", file_operations_js, sizeof file_operations_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},
     {"parts.js", file_parts_js, sizeof file_parts_js},
     {"payloads.js", file_payloads_js, sizeof file_payloads_js},

@@ -74,8 +74,8 @@ def test_the_files_stay_small():
     texts = {path.name: path.read_text() for path in (HERE.parents[1] / "Sources/Page/files").iterdir()}
     scripts = "".join(text for name, text in texts.items() if name.endswith(".js"))
     code = re.sub(r"/\*\*.*?\*/|^ *//[^\n]*|^ +", "", scripts, flags=re.DOTALL | re.MULTILINE)
-    assert len(code.encode()) < 100 * 1024
-    assert len("".join(texts.values()).encode()) < 140 * 1024
+    assert len(code.encode()) < 104 * 1024
+    assert len("".join(texts.values()).encode()) < 144 * 1024
 
 
 # MARK: - A run
@@ -247,6 +247,17 @@ def test_an_operation_is_a_step_and_its_endpoint_is_listed(tab, player):
     tab.shows('"poured"')
     tab.open("queues")
     tab.shows("Nexus endpoints", "payments", f"default / {player.name}")
+
+
+@by_both
+def test_an_operation_without_a_workflow_is_listed_and_terminated(tab, player, by):
+    player.call("CreateNexusEndpoint", spec={"name": by, "target": {"worker": {"namespace": "default", "task_queue": by}}})
+    player.call("StartNexusOperationExecution", operation_id=player.name, endpoint=by, service="Shop", operation=MARKUP)
+    tab.open("operations", q=f"Endpoint = '{by}'")
+    tab.shows("Running", f"{by}: {MARKUP}", within=tab.row(player.name))
+    tab.begin("Terminate")
+    tab.confirm(by)
+    tab.shows("Terminated", within=tab.row(player.name))
 
 
 @by_both

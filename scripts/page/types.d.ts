@@ -270,7 +270,8 @@ interface Queue extends Strings<"name" | "backlogCount" | "oldestMilliseconds" |
   pollers?: Strings<"identity" | "lastPollMilliseconds">[];
 }
 
-/** The response of each method that the page calls. */
+type OperationInfo = Strings<"operationId" | "runId" | "status" | "endpoint" | "operation" | "scheduleTime" | "closeTime">;
+
 interface ActivityInfo
   extends Strings<"activityId" | "runId" | "status" | "runState" | "taskQueue" | "scheduleTime" | "closeTime" | "lastWorkerIdentity"> {
   activityType?: Strings<"name">;
@@ -278,6 +279,7 @@ interface ActivityInfo
   lastFailure?: Failure;
 }
 
+/** The response of each method that the page calls. */
 interface Calls {
   GetOverview: Overview;
   GetWaits: { waits?: Wait[] };
@@ -295,6 +297,9 @@ interface Calls {
   SignalWorkflowExecution: object;
   RequestCancelWorkflowExecution: object;
   TerminateWorkflowExecution: object;
+  ListNexusOperationExecutions: Paged & { operations?: OperationInfo[] };
+  RequestCancelNexusOperationExecution: object;
+  TerminateNexusOperationExecution: object;
   PauseWorkflowExecution: object;
   UnpauseWorkflowExecution: object;
   ListActivityExecutions: Paged & { executions?: ActivityInfo[] };

@@ -86,5 +86,6 @@ export function activities(visit) {
       })))
       : empty(query ? "No activity matches" : "No activities yet")),
     pages.buttons(),
+    h("p", h("a", { href: href("operations") }, "Nexus operations without a workflow")),
   ]);
 }

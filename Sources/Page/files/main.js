@@ -6,6 +6,7 @@ import { cluster } from "./cluster.js";
 import { closeDialog, drawDialog, showDialog } from "./dialog.js";
 import { find, h, render } from "./dom.js";
 import { count, int, setClock, words } from "./format.js";
+import { operations } from "./operations.js";
 import { overview } from "./overview.js";
 import { button, empty, facts, link, muted, notes, verdict, when } from "./parts.js";
 import { queues } from "./queues.js";
@@ -16,7 +17,7 @@ import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
 import { workflows } from "./workflows.js";
 
 /** @type {Map<string, View>} */
-const VIEWS = new Map(Object.entries({ overview, workflows, run, activities, queues, schedules, batches, cluster }));
+const VIEWS = new Map(Object.entries({ overview, workflows, run, activities, operations, queues, schedules, batches, cluster }));
 const TABS = {
   overview: "Overview", workflows: "Workflows", activities: "Activities", queues: "Queues",
   schedules: "Schedules", batches: "Batch jobs", cluster: "Cluster",

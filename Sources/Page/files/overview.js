@@ -33,8 +33,9 @@ export function remedies({ reason, query = "", activityType, taskQueue, cause, i
 /** @param {Problem} problem */
 function problemRow(problem) {
   const { count: total, query, summary, attempt = 0 } = problem;
-  const runs = problem.isOfOperations ? undefined : href(problem.isOfActivities ? "activities" : "workflows", { q: query });
-  const oldest = runs && (problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId }) : runHref(problem));
+  const runs = href(problem.isOfActivities ? "activities" : problem.isOfOperations ? "operations" : "workflows", { q: query });
+  const oldest = problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId })
+    : problem.isOfOperations ? runs : runHref(problem);
   const isSingle = int(total) === 1;
   return h("li.problem", { key: runs },
     h("a.count", { href: runs, class: int(total) > 9999 && "large", "aria-label": plural(total, "stuck workflow") }, count(total)),

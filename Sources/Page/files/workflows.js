@@ -148,7 +148,7 @@ export function workflows(visit) {
   });
 
   return () => {
-    const problem = shared.overview?.problems?.find((found) => found.query === text && !found.isOfActivities);
+    const problem = shared.overview?.problems?.find((found) => found.query === text && !found.isOfActivities && !found.isOfOperations);
     return [
       heading("Workflows", actionButton("Start a workflow", () => start())),
       h("form", { role: "search", onsubmit }, h("input", {

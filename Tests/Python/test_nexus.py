@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import time
 
 import grpc
 import pytest
@@ -320,7 +321,27 @@ def test_callbacks_and_endpoints_have_limits(p):
         assert p.attempt("CreateNexusEndpoint", spec=p.spec() | fields).code == Code.INVALID_ARGUMENT
 
 
+def test_all_endpoints_together_have_a_limit(processes):
+    p = connect(processes.node("--bootstrap", "--in-memory").wait_until_running(), "many")
+    spec = p.spec() | {"description": {"data": bytes(16 << 10)}}
+    answers = [p.attempt("CreateNexusEndpoint", spec=spec | {"name": f"large-{number}"}) for number in range(1024)]
+    assert not any(isinstance(answer, Refusal) for answer in answers[:1000])
+    assert answers[-1].code == Code.FAILED_PRECONDITION and "delete one" in answers[-1].message
+
+
 # For operators
+
+
+def test_an_unanswered_attempt_is_repeated_and_its_run_is_stuck_without_a_handler(p):
+    p.run(p.operation())
+    lost = p.nexus_task()
+    query = f"RaftoralWaitReason = 'NoHandler' AND RaftoralWaitActivity = '{p.endpoint}'"
+    wait_for("the reason", lambda: time.sleep(1) or p.call("CountWorkflowExecutions", query=query).count == 1, 2 * PATIENCE)
+    assert p.succeed(lost).code == Code.NOT_FOUND
+    again = p.nexus_task()
+    assert again.request.start_operation == lost.request.start_operation
+    p.succeed(again)
+    assert p.kinds("completed") == ["scheduled", "completed"]
 
 
 def test_a_run_says_which_operation_it_waits_for(p, shared):

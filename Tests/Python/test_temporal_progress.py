@@ -62,13 +62,10 @@ def player(cluster, request):
         yield Player(channel, request.node.name)
 
 
-def backlog(player, kind="WORKFLOW"):
-    queue = player.call("DescribeTaskQueue", task_queue=player.queue, task_queue_type=f"TASK_QUEUE_TYPE_{kind}", report_stats=True)
-    return queue.stats.approximate_backlog_count
-
-
-def until_backlog(player, count):
-    player.until(lambda queue: queue.stats.approximate_backlog_count == count, "DescribeTaskQueue", task_queue=player.queue)
+def until_backlog(player, count, kind="WORKFLOW"):
+    """The leader counts, and may apply an entry later than the follower that has answered the call."""
+    request = {"task_queue": player.queue, "task_queue_type": f"TASK_QUEUE_TYPE_{kind}", "report_stats": True}
+    player.until(lambda queue: queue.stats.approximate_backlog_count == count, "DescribeTaskQueue", **request)
 
 
 def test_a_busy_workflow_answers_many_queries_and_reports_their_failures(cluster):
@@ -101,14 +98,15 @@ def test_a_query_that_nobody_waits_for_leaves_its_queue(player):
 
 def test_activities_that_are_cancelled_paused_or_left_behind_leave_their_queue(player):
     player.run(*(player.schedule(name) for name in "abc"))
-    assert backlog(player, "ACTIVITY") == 3
+    until_backlog(player, 3, "ACTIVITY")
     player.signal()
     player.complete(player.task(), command("request_cancel_activity_task", scheduled_event_id=5))
-    assert backlog(player, "ACTIVITY") == 2
+    until_backlog(player, 2, "ACTIVITY")
     player.call("PauseActivity", execution=player.execution, id="b")
-    assert backlog(player, "ACTIVITY") == 1
+    until_backlog(player, 1, "ACTIVITY")
     player.terminate()
-    assert (backlog(player, "ACTIVITY"), backlog(player)) == (0, 0)
+    until_backlog(player, 0, "ACTIVITY")
+    until_backlog(player, 0)
 
 
 def test_a_worker_that_shuts_down_has_its_polls_ended_and_gets_no_further_task(player):

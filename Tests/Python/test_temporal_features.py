@@ -9,18 +9,31 @@ from reference_data import reference_folder
 
 # The cases on queues and schedules compare durations, which a busy machine spoils.
 GROUPS = {"versioning", "nexus", "http", "activities", "pause"}
-# It changes a set while it iterates over it, if the server answers within milliseconds.
-RACING = "queues_outside_the_version_route_by_themselves"
+# One task of a case adds to the set `polled` by `|=` while another iterates over it, which Python refuses. With a frozen set, `|=`
+# makes a new one.
+RUNNER = """
+import asyncio, sys
+sys.path.insert(0, sys.argv[1])
+import features
+
+class Test(features.Test):
+    def __init__(self, client):
+        super().__init__(client)
+        self.polled = frozenset()
+
+features.Test = Test
+asyncio.run(features.main(sys.argv[2], sys.argv[3:]))
+"""
 
 
 def test_features(processes):
     program = reference_folder("temporal") / "features.py"
     node = processes.node("--bootstrap", "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s").wait_until_running()
     listed = subprocess.run([sys.executable, program, "--list"], capture_output=True, text=True, check=True).stdout
-    names = [name for group, name in map(str.split, listed.splitlines()) if group in GROUPS and name != RACING]
-    assert len(names) >= 33
+    names = [name for group, name in map(str.split, listed.splitlines()) if group in GROUPS]
+    assert len(names) >= 34
     done = subprocess.run(
-        [sys.executable, program, node.address, *names], env={**os.environ, "PATIENCE": str(PATIENCE)},
+        [sys.executable, "-B", "-c", RUNNER, program.parent, node.address, *names], env={**os.environ, "PATIENCE": str(PATIENCE)},
         cwd=processes.directory, capture_output=True, text=True, check=False, timeout=900,
     )  # fmt: skip
     failures = [line for line in done.stdout.splitlines() if not line.startswith("PASS")]

@@ -1,4 +1,4 @@
-// grow: what it costs a server that speaks Temporal's gRPC API to hold many or large workflows. growth.py runs it.
+// grow: what it costs a server that speaks Temporal's gRPC API to hold many or large workflows. growth.py and workflows.py run it.
 //
 //   cc -O2 -o grow grow.c -lnghttp2 -lpthread        (Debian: apt-get install gcc libnghttp2-dev)
 //   ./grow [options] HOST:PORT MODE N
@@ -19,6 +19,7 @@
 //   backlog N    starts N runs without a worker; `drain N` ends them
 //   fanout N     N runs, each with -W activities at once; `alarms N`: with -W timers, due in -w seconds
 //   jobs N       runs N activities without a workflow to their ends; `queue N` only starts them, and `work N` ends them
+//   steps N      runs N of Raftoral's Swift workflow `fibonacci`, of -a steps each, and waits for their results
 //   idle N       only measures, for N seconds
 //
 //   -p PID, -D DIRECTORY  of the server, for its figures     -x PREFIX, -o NUMBER  of the ids, and of the first run
@@ -26,6 +27,7 @@
 //   -c, -P, -q, -k  runs at once, polls of each kind, task queues, connections
 //   -R RATE   begins at most so many runs a second           -S SECONDS  gives up without progress
 //   -r        starts with the policy REJECT_DUPLICATE        -t  prints figures for each tenth of the work
+//   -u        uses no sticky queue: each task has the whole history
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -53,7 +55,7 @@ static const char *address, *namespace = "default", *prefix = "grow", *dataDirec
 static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
 static long concurrency = 200, pollerCount = 32, queueCount = 1, connectionCount = 8, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
-static bool rejectsDuplicates, showsTenths;
+static bool rejectsDuplicates, showsTenths, isSticky = true;
 
 static void die(int code, const char *format, ...) {
   va_list arguments;
@@ -389,10 +391,10 @@ static double procNumber(const char *file, const char *key) {
 
 static double mainThreadSeconds(void) { return procNumber("schedstat", "") / 1e9; }
 
-typedef struct { double time, cpu, mainThread, resident, written, read; } Usage;
+typedef struct { double time, ownCPU, cpu, mainThread, resident, written, read; } Usage;
 
 static Usage usage(void) {
-  Usage used = {.time = now()};
+  Usage used = {.time = now(), .ownCPU = (double)clock() / CLOCKS_PER_SEC};
   clockid_t clock;
   struct timespec cpu;
   if (!serverPID || clock_getcpuclockid(serverPID, &clock) || clock_gettime(clock, &cpu)) return used;
@@ -429,7 +431,8 @@ static int addFile(const char *path, const struct stat *file, int kind) { direct
 static void report(Usage before, long count) {
   Usage after = usage();
   double each = count ? count : 1, MiB = 1 << 20;
-  printf("seconds: %.1f\n", after.time - before.time);
+  double seconds = after.time - before.time;
+  printf("seconds: %.1f\nper_second: %.1f\nown_cores: %.2f\n", seconds, count / seconds, (after.ownCPU - before.ownCPU) / seconds);
   if (serverPID) {
     printf("cpu_seconds: %.2f\ncpu_ms_each: %.3f\n", after.cpu - before.cpu, (after.cpu - before.cpu) * 1000 / each);
     printf("main_thread_seconds: %.2f\nlongest_stall_ms: %.0f\n", after.mainThread - before.mainThread, longestStall * 1000);
@@ -444,10 +447,10 @@ static void report(Usage before, long count) {
 // ---- Progress of the runs
 
 static enum { WAITING, WAKE, TERMINATE, ENTITIES, ENDED, TIMERS, BACKLOG, DRAIN, FANOUT, ALARMS, LISTS, COUNT, READ, IDLE, PAGES,
-              JOBS, QUEUE_JOBS, WORK, MODE_COUNT } mode;
+              JOBS, QUEUE_JOBS, WORK, STEPS, MODE_COUNT } mode;
 static const char *modeNames[] = {
   "waiting", "wake", "terminate", "entities", "ended", "timers", "backlog", "drain", "fanout", "alarms", "lists", "count", "read", "idle",
-  "pages", "jobs", "queue", "work"};
+  "pages", "jobs", "queue", "work", "steps"};
 
 typedef struct { int stepCount; bool isSettled; } Run;
 static Run *runs;
@@ -557,10 +560,40 @@ static void sendSignal(long run, const char *name) {
   begin("SignalWorkflowExecution", &request, didSend, run, NULL);
 }
 
+static void didGetResult(Call *call, Field answer) {
+  if (isRefused(call)) return;
+  long previous = 1, current = 0, result = -1;
+  for (long step = 0; step < activityCount; step++) { current += previous; previous = current - previous; }
+  sscanf(text(get(get(answer, 2), 2)), "{\"result\":%ld", &result);
+  if (result != current) wrongCount++;
+  settle(call->run, &doneCount);
+  countStep(total);
+}
+
+static void didStartSteps(Call *call, Field answer) {
+  if (isRefused(call)) return;
+  Buffer request = {0};
+  putText(&request, 1, ID, prefix, call->run);
+  putText(&request, 3, "%s", namespace);
+  begin("/raftoral.WorkflowService/GetWorkflowResult", &request, didGetResult, call->run, NULL);
+}
+
+static void startSteps(long run) {
+  Buffer request = {0}, input = {0};
+  putText(&request, 1, ID, prefix, run);
+  putText(&request, 2, "fibonacci");
+  putText(&input, 1, "json/plain");
+  putText(&input, 2, "{\"n\":%ld}", activityCount);
+  putMessage(&request, 4, &input);
+  putText(&request, 6, "%s", namespace);
+  begin("/raftoral.WorkflowService/StartWorkflow", &request, didStartSteps, run, NULL);
+}
+
 static void beginRun(long run) {
   if (mode == WAKE) sendSignal(run, signalName);
   else if (mode == TERMINATE) { Buffer request = requestAbout(run); begin("TerminateWorkflowExecution", &request, didSend, run, NULL); }
   else if (mode == JOBS || mode == QUEUE_JOBS) startJob(run);
+  else if (mode == STEPS) startSteps(run);
   else if (mode != DRAIN && mode != WORK) start(run);
 }
 
@@ -698,11 +731,13 @@ static void continueTask(Task *task, Field history, Field nextPage) {
   putBytes(&request, 1, task->token.bytes, task->token.count);
   decide(task, &request);
   putText(&request, 3, "%s", identity);
-  putText(&queue, 1, "%s-sticky", identity);
-  putNumber(&queue, 2, 2);
-  putMessage(&sticky, 1, &queue);
-  putDuration(&sticky, 2, 10000);
-  putMessage(&request, 4, &sticky);
+  if (isSticky) {
+    putText(&queue, 1, "%s-sticky", identity);
+    putNumber(&queue, 2, 2);
+    putMessage(&sticky, 1, &queue);
+    putDuration(&sticky, 2, 10000);
+    putMessage(&request, 4, &sticky);
+  }
   putText(&request, 9, "%s", namespace);
   begin("RespondWorkflowTaskCompleted", &request, didAnswerTask, task->run, task);
 }
@@ -777,8 +812,8 @@ static bool drive(void) {
   if (mode == JOBS || mode == WORK) {
     // As many polls as the worker of workflows has of its three kinds together.
     for (long i = 0; i < 3 * pollerCount || i < queueCount; i++) pollTasks(i % queueCount, true);
-  } else if (mode != BACKLOG && mode != TERMINATE && mode != QUEUE_JOBS) {
-    for (long i = 0; i < pollerCount; i++) pollTasks(STICKY_QUEUE, false);
+  } else if (mode != BACKLOG && mode != TERMINATE && mode != QUEUE_JOBS && mode != STEPS) {
+    for (long i = 0; isSticky && i < pollerCount; i++) pollTasks(STICKY_QUEUE, false);
     for (long i = 0; i < pollerCount || i < queueCount; i++) {
       pollTasks(i % queueCount, false);
       if (mode == FANOUT || (activityCount && (mode == WAITING || mode == ENDED))) pollTasks(i % queueCount, true);
@@ -929,7 +964,7 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:rt")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:rtu")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
@@ -949,6 +984,7 @@ int main(int count, char **arguments) {
     case 'W': width = atol(optarg); break;
     case 'r': rejectsDuplicates = true; break;
     case 't': showsTenths = true; break;
+    case 'u': isSticky = false; break;
     default: return 2;
   }
   if (optind != count - 3) die(2, "usage: grow [options] HOST:PORT MODE N (see the head of grow.c)");
@@ -958,7 +994,7 @@ int main(int count, char **arguments) {
   if (mode == MODE_COUNT) die(2, "there is no mode '%s'", arguments[optind + 1]);
   if (total < 1 || first < 0 || first + total > 99999999 || payloadBytes < 0 || payloadBytes > 3 << 20 || concurrency < 1
       || connectionCount < 1 || connectionCount > 500 || queueCount < 1 || pollerCount < 1 || strlen(prefix) > 40
-      || strlen(namespace) > 200 || strlen(signalName) > 100)
+      || strlen(namespace) > 200 || strlen(signalName) > 100 || (mode == STEPS && activityCount > 92))
     die(2, "a number or name is out of range");
 
   signal(SIGPIPE, SIG_IGN);

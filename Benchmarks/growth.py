@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import json
 import pathlib
 import shutil
 import signal
@@ -18,26 +17,23 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import growth_queues
-from growth_nodes import Failed, Grown, Node, free_port, run
+from growth_nodes import SMALL, Failed, Grown, Node, build_grow, free_port, run
 from growth_schedules import schedules
-from measure import PROGRAMS, ROOT, Load, body, field, frame, print_circumstances, table, wait_until
+from measure import PROGRAMS, ROOT, add_rows, field, print_circumstances, table, wait_until
 
 MEBIBYTES_MAX = 1280
 STALL_MILLISECONDS_MAX = 50
-# A run with one activity and 1.8 KB of history.
-SMALL = ("-a", 1, "-b", 200)
 # A run of 5 MiB.
 ENTITY = ("-b", 100_000, "-e", 52, "-c", 20)
 
 
 class Growth:
     def __init__(self, folder: pathlib.Path, arguments: argparse.Namespace) -> None:
-        self.folder, self.program, self.generator = folder, PROGRAMS / "raftoral", folder / "grow"
+        self.folder, self.program, self.generator = folder, PROGRAMS / "raftoral", build_grow(folder)
         self.scale: float = arguments.scale
         self.former: pathlib.Path | None = arguments.former
         self.rows: list[str] = arguments.rows
         self.figures: list[list[str]] = []
-        run("cc", "-O2", "-o", self.generator, ROOT / "Benchmarks/grow.c", "-lnghttp2", "-lpthread")
 
     def scaled(self, count: int) -> int:
         return max(1, round(count * self.scale))
@@ -255,14 +251,7 @@ class Growth:
             self.report("… peak resident MiB after that", node.peak_mebibytes, MEBIBYTES_MAX)
 
     def step_rate(self, node: Node) -> float:
-        payload = field(1, b"json/plain") + field(2, json.dumps({"n": 20}).encode())
-        url, began = f"http://{node.address}/raftoral.WorkflowService/StartWorkflow", time.monotonic()
-        Load(url, 4, 16, requests=max(64, self.scaled(20_000)), data=body(frame(field(2, b"fibonacci") + field(4, payload))))
-        wait_until("all workflows have ended", lambda: node.running_count == 0, 600)
-        seconds = time.monotonic() - began
-        # Starts that were refused are not counted.
-        metrics = [line.rsplit(" ", 1) for line in node.get("/metrics").splitlines() if "server_handled_total{" in line]
-        return 20 * sum(float(value) for key, value in metrics if "StartWorkflow" in key and 'code="OK"' in key) / seconds
+        return 20 * Grown(self.generator, node, "steps", self.scaled(20_000), "-a", 20, "-c", 64)["per_second"]
 
     def rates(self) -> None:
         programs = [self.program, *([self.former.resolve()] if self.former else [])]
@@ -334,13 +323,11 @@ ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("rows", nargs="*", default=list(ROWS), help=f"some of {', '.join(ROWS)} (default: all)")
+    add_rows(parser, ROWS)
     parser.add_argument("--scale", type=float, default=1, help="from 0.001 to 1: the share of the runs and of the time")
     parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, with which the rates are compared")
     parser.add_argument("--folder", type=pathlib.Path, default=ROOT / ".build", help="where the data goes")
     arguments = parser.parse_args()
-    if unknown := set(arguments.rows) - ROWS.keys():
-        parser.error(f"there is no row {', '.join(sorted(unknown))}; the rows are {', '.join(ROWS)}")
     if not 0.001 <= arguments.scale <= 1:
         parser.error("the scale is from 0.001 to 1")
     arguments.folder.mkdir(parents=True, exist_ok=True)

@@ -1,4 +1,4 @@
-"""What the rows of growth.py work with: nodes, the load generator grow.c, and single calls of Temporal's API."""
+"""What the benchmarks of workflows work with: nodes, the load generator grow.c, and single calls of Temporal's API."""
 
 from __future__ import annotations
 
@@ -11,14 +11,16 @@ import socket
 import subprocess
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import grpc
-from measure import field, wait_until
+from measure import ROOT, field, resident_kibibytes, wait_until
 
 # For work that grows with the store, such as a copy of it.
 PATIENCE = 4 * 3600
+# Options of grow.c for a run with one activity and 1.8 KB of history.
+SMALL = ("-a", 1, "-b", 200)
 
 
 class Failed(Exception):
@@ -41,16 +43,20 @@ def run(*command: object) -> str:
 class Node:
     """A process of raftoral with default settings, but for `flags`. Leaving its `with` block ends it and deletes its data."""
 
-    def __init__(self, program: pathlib.Path, data: pathlib.Path, *flags: object, address: str | None = None) -> None:
-        self.program, self.data, self.flags = program, data, flags
+    def __init__(
+        self, program: pathlib.Path, data: pathlib.Path, *flags: object, address: str | None = None, under: Sequence[object] = ()
+    ) -> None:
+        """`under` is a command that runs the program, such as valgrind."""
+        self.program, self.data, self.flags, self.under = program, data, flags, under
         self.address, self.admin = address or f"127.0.0.1:{free_port()}", f"127.0.0.1:{free_port()}"
         self.log = data.with_suffix(".log")
         self.launch()
 
     def launch(self) -> None:
         command = [self.program, "--address", self.address, "--admin-address", self.admin, "--data-dir", self.data, *self.flags]
+        words = list(map(str, [*self.under, *command]))
         with self.log.open("a") as log:
-            self.process = subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def kill(self) -> None:
         self.process.kill()
@@ -92,10 +98,10 @@ class Node:
     def leads(self) -> bool:
         return bool(self.command("cluster", "status")["nodeID"] == self.group()["leaderNodeID"])
 
-    @property
-    def running_count(self) -> float:
-        found = re.findall(r'^raftoral_workflow_runs{.*status="running".*} (\S+)$', self.get("/metrics"), re.MULTILINE)
-        assert found, "the node does not say how many workflows run"
+    def metric(self, name: str) -> float:
+        """The sum over all labels."""
+        found = re.findall(rf"^{name}(?:{{.*}})? (\S+)$", self.get("/metrics"), re.MULTILINE)
+        assert found, f"the node has no metric {name}"
         return sum(map(float, found))
 
     @property
@@ -104,9 +110,7 @@ class Node:
 
     @property
     def peak_mebibytes(self) -> float:
-        found = re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{self.process.pid}/status").read_text())
-        assert found
-        return int(found[1]) / 1024
+        return resident_kibibytes(self.process.pid, "VmHWM") / 1024
 
     def byte_count(self, pattern: str = "*") -> int:
         """On disk, of the files in its data directory."""
@@ -151,6 +155,11 @@ class Node:
                 if error.code() != grpc.StatusCode.UNAVAILABLE or time.monotonic() > deadline:
                     raise Failed(f"{method}: {error.details()}") from error
             time.sleep(0.005)
+
+
+def build_grow(folder: pathlib.Path) -> pathlib.Path:
+    run("cc", "-O2", "-o", folder / "grow", ROOT / "Benchmarks/grow.c", "-lnghttp2", "-lpthread")
+    return folder / "grow"
 
 
 class Grown:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import argparse
 import atexit
+import contextlib
 import os
 import pathlib
 import re
+import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
@@ -46,6 +50,23 @@ def body(data: bytes) -> str:
     return file.name
 
 
+def cpu_seconds(pid: int) -> float:
+    """Of a process and its children, also those that have ended."""
+    ticks = 0
+    for path in pathlib.Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            fields = (path / "stat").read_text().rsplit(")", 1)[1].split()
+            if pid in (int(path.name), int(fields[1])):
+                ticks += sum(map(int, fields[11:15]))
+    return ticks / TICKS_PER_SECOND
+
+
+def resident_kibibytes(pid: int, kind: str = "VmRSS") -> int:
+    found = re.search(kind + r":\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())
+    assert found, f"no {kind} in the status of the process"
+    return int(found[1])
+
+
 class Server:
     """A process that is measured. Pinned to `cores` when they are given."""
 
@@ -68,23 +89,16 @@ class Server:
 
     @property
     def cpu_seconds(self) -> float:
-        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / TICKS_PER_SECOND
+        return cpu_seconds(self.process.pid)
 
     @property
     def resident_kibibytes(self) -> int:
-        return self._memory("VmRSS")
+        return resident_kibibytes(self.process.pid)
 
     @property
     def anonymous_kibibytes(self) -> int:
         """Without the pages of the program's files, which processes share."""
-        return self._memory("RssAnon")
-
-    def _memory(self, kind: str) -> int:
-        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
-        found = re.search(kind + r":\s+(\d+)", status)
-        assert found, f"no {kind} in the status of the process"
-        return int(found[1])
+        return resident_kibibytes(self.process.pid, "RssAnon")
 
     def end(self) -> None:
         if self.process.poll() is None:
@@ -158,6 +172,25 @@ def instructions_per_request(
         return (total(many) - total(few)) / (many - few)
     finally:
         os.unlink(bare.name)
+
+
+def add_rows(parser: argparse.ArgumentParser, rows: Collection[str]) -> None:
+    """The arguments that select parts of a benchmark."""
+
+    def known(row: str) -> str:
+        if row not in rows:
+            raise argparse.ArgumentTypeError(f"there is no row {row}; the rows are {', '.join(rows)}")
+        return row
+
+    parser.add_argument("rows", nargs="*", type=known, default=list(rows), help=f"some of {', '.join(rows)} (default: all)")
+
+
+def isolate() -> None:
+    """Runs this program again in a network namespace that has only loopback. There SIGTERM unwinds, so that servers end, too."""
+    if os.environ.get("RAFTORAL_BENCH_INSIDE") != "1":
+        command = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, *sys.argv]
+        os.execvpe("unshare", command, {**os.environ, "RAFTORAL_BENCH_INSIDE": "1"})
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
 def table(header: Sequence[object], rows: Sequence[Sequence[object]]) -> None:

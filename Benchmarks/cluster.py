@@ -1,6 +1,7 @@
 """`make bench-cluster`: replicated writes and linearizable reads of three nodes, beside three etcd servers on the same
-disk, both driven by h2load, in alternation. RAFTORAL_BENCH_SECONDS for each measurement (default 5)."""
+disk, both driven by h2load, in alternation. RAFTORAL_BENCH_SECONDS for each measurement (default 5). Arguments select rows."""
 
+import argparse
 import os
 import pathlib
 import random
@@ -14,12 +15,13 @@ import sys
 import tempfile
 import time
 
-from measure import PROGRAMS, ROOT, Load, Server, body, field, frame, print_circumstances, table, wait_until
+from measure import PROGRAMS, ROOT, Load, Server, add_rows, body, field, frame, print_circumstances, table, wait_until
 
 SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
 ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "2"))
 FAILOVERS = int(os.environ.get("RAFTORAL_BENCH_FAILOVERS", "7"))
 SETTINGS = [(1, 1), (8, 16), (32, 32)]
+ROWS = ["reads", "writes", "memory", "failover", "start", "single"]
 OURS = PROGRAMS / "raftoral"
 KEY, VALUE = b"key-of-16-bytes!", b"v" * 256
 
@@ -43,9 +45,6 @@ class Cluster:
     def __init__(self, directory):
         self.directory = pathlib.Path(directory)
         self.servers = []
-        self.puts = {setting: [] for setting in SETTINGS}
-        self.gets = []
-        self.idle_kibibytes = 0
 
     @property
     def cpu_seconds(self):
@@ -58,9 +57,6 @@ class Cluster:
         # The second of warm-up is served too.
         load.cpu = (self.cpu_seconds - before) / (load.rate * (seconds + 1)) * 1e5
         return load
-
-    def measure_put(self, setting):
-        self.puts[setting].append(self.load(self.put_path, self.put_body, setting, self.leader()))
 
     def end(self):
         for server in self.servers:
@@ -258,95 +254,104 @@ def failovers(cluster, signal_number):
     return spread(times) if times else "not measured"
 
 
+def three_nodes(clusters, rows):
+    """Prints the rates, and returns the lines of the other figures."""
+    others = []
+    for cluster in clusters:
+        cluster.start()
+    time.sleep(3)
+    if "memory" in rows:
+        for what, target, kind in [("resident MiB of the largest node before any load", "half of etcd's", "resident_kibibytes"),
+                                   ("of that, without pages of files (MiB)", "", "anonymous_kibibytes")]:
+            sizes = [max(getattr(server, kind) for server in cluster.servers) for cluster in clusters]
+            others.append([what, target, *(f"{size / 1024:.1f}" for size in sizes)])
+    for cluster in clusters:
+        cluster.load(cluster.put_path, cluster.put_body, (1, 1), cluster.leader(), seconds=1)
+    if "reads" in rows or "writes" in rows:
+        rates(clusters, rows)
+    if "failover" in rows:
+        for signal_number, target in [(signal.SIGKILL, "< 0.4"), (signal.SIGSTOP, "< 1.2")]:
+            what = f"{signal_number.name} of the leader to the next write (s): median of {FAILOVERS}, range"
+            others.append([what, target, *(failovers(cluster, signal_number) for cluster in clusters)])
+    return others
+
+
 def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_rows(parser, ROWS)
+    rows = parser.parse_args().rows
     print_circumstances("Begin")
     with tempfile.TemporaryDirectory(dir=ROOT / ".build") as directory:
-        fsync, trip = probe_floor(directory)
         clusters = [Raftoral(directory)]
         if shutil.which("etcd"):
             clusters.append(Etcd(directory))
         else:
             print("etcd is missing: make deps-bench installs it", file=sys.stderr)
         try:
-            for cluster in clusters:
-                cluster.start()
-            time.sleep(3)
-            for cluster in clusters:
-                cluster.idle_kibibytes = max(server.resident_kibibytes for server in cluster.servers)
-                cluster.idle_anonymous_kibibytes = max(server.anonymous_kibibytes for server in cluster.servers)
-            for cluster in clusters:
-                cluster.load(cluster.put_path, cluster.put_body, (1, 1), cluster.leader(), seconds=1)
-            for round_number in range(ROUNDS):
-                for cluster in clusters:
-                    progress(f"round {round_number + 1} of {ROUNDS}, reads, {cluster.name}")
-                    cluster.gets.append(cluster.load(cluster.get_path, cluster.get_body, (8, 16), cluster.leader()))
-            for round_number in range(ROUNDS):
-                for setting in SETTINGS:
-                    for cluster in clusters:
-                        progress(f"round {round_number + 1} of {ROUNDS}, writes -c {setting[0]} -m {setting[1]}, {cluster.name}")
-                        cluster.measure_put(setting)
-            ours = clusters[0]
-            follower = ours.load(ours.put_path, ours.put_body, (32, 32), (ours.leader() + 1) % 3)
-            stale = ours.load(ours.get_path, ours.stale_body, (8, 16), ours.leader())
-            report(clusters, follower, stale)
-            others = [
-                ["resident MiB of the largest node before any load", "half of etcd's",
-                 *(f"{cluster.idle_kibibytes / 1024:.1f}" for cluster in clusters)],
-                ["of that, without pages of files (MiB)", "",
-                 *(f"{cluster.idle_anonymous_kibibytes / 1024:.1f}" for cluster in clusters)]]
-            for signal_number, target in [(signal.SIGKILL, "< 0.4"), (signal.SIGSTOP, "< 1.2")]:
-                what = f"{signal_number.name} of the leader to the next write (s): median of {FAILOVERS}, range"
-                others.append([what, target, *(failovers(cluster, signal_number) for cluster in clusters)])
+            others = three_nodes(clusters, rows) if set(rows) - {"start", "single"} else []
         finally:
             for cluster in clusters:
                 cluster.end()
-        starts = [cold_starts(type(cluster), directory) for cluster in clusters]
-        for place, (kind, target) in enumerate([("empty", "< 100"), ("50,000 writes and kill -9 before", "< 300")]):
-            what = f"exec to the first durable write, {kind} (ms)"
-            others.append([what, target, *(f"{times[place]:.0f}" for times in starts)])
-        others.append(single(directory, fsync, trip) + [""] * (len(clusters) - 1))
-        print()
-        table(["what", "target", *(cluster.name for cluster in clusters)], others)
+        if "start" in rows:
+            starts = [cold_starts(type(cluster), directory) for cluster in clusters]
+            for place, (kind, target) in enumerate([("empty", "< 100"), ("50,000 writes and kill -9 before", "< 300")]):
+                what = f"exec to the first durable write, {kind} (ms)"
+                others.append([what, target, *(f"{times[place]:.0f}" for times in starts)])
+        if "single" in rows:
+            others.append(single(directory) + [""] * (len(clusters) - 1))
+        if others:
+            print()
+            table(["what", "target", *(cluster.name for cluster in clusters)], others)
     print_circumstances("\nEnd")
 
 
-def single(directory, fsync, trip):
+def single(directory):
     port = free_ports(1)[0]
     server = Server("raftoral", single_node("raftoral", os.path.join(directory, "single"), port),
                     stdout=subprocess.DEVNULL)
     try:
         url, put = f"http://127.0.0.1:{port}{Raftoral.put_path}", body(Raftoral.put_body)
         time.sleep(2)
-        load = Load(url, 1, 1, seconds=SECONDS, data=put)
-        floor = fsync + trip
-        return [f"one node, -c 1 -m 1: p50 ÷ (fdatasync {fsync:.0f} µs + round trip {trip:.0f} µs)", "≤ 1.5",
-                f"{load.percentile(0.5) / floor:.2f}"]
+        rounds = []
+        # The disk's speed drifts, so each round has its own floor.
+        for _ in range(ROUNDS):
+            fsync, trip = probe_floor(directory)
+            p50 = Load(url, 1, 1, seconds=SECONDS, data=put).percentile(0.5)
+            rounds.append((p50 / (fsync + trip), p50, fsync, trip))
+        ratio, p50, fsync, trip = statistics.median_high(rounds)
+        return [f"one node, -c 1 -m 1: p50 {p50} µs ÷ (fdatasync {fsync:.0f} µs + round trip {trip:.0f} µs)", "≤ 1.5",
+                f"{ratio:.2f}"]
     finally:
         server.end()
 
 
-def report(clusters, follower, stale):
-    ours = clusters[0]
-
-    def best(loads):
-        return max(loads, key=lambda load: load.rate)
-
-    rows = []
+def rates(clusters, rows):
+    ours, lines = clusters[0], []
 
     def add(work, name, load, own=None):
         ratios = [f"{own.rate / load.rate:.2f}", f"{load.cpu / own.cpu:.2f}"] if own else ["", ""]
-        rows.append([work, name, f"{load.rate:,.0f}", load.percentile(0.5), load.percentile(0.99), f"{load.cpu:.2f}", *ratios])
+        lines.append([work, name, f"{load.rate:,.0f}", load.percentile(0.5), load.percentile(0.99), f"{load.cpu:.2f}", *ratios])
 
-    for setting in SETTINGS:
+    def compare(kind, setting, request):
+        work, loads = f"{kind} -c {setting[0]} -m {setting[1]}", {cluster: [] for cluster in clusters}
+        for number in range(ROUNDS):
+            for cluster in clusters:
+                progress(f"round {number + 1} of {ROUNDS}, {work}, {cluster.name}")
+                loads[cluster].append(cluster.load(*request(cluster), setting, cluster.leader()))
+        best = {cluster: max(found, key=lambda load: load.rate) for cluster, found in loads.items()}
         for cluster in clusters:
-            load, own = best(cluster.puts[setting]), best(ours.puts[setting])
-            add(f"writes -c {setting[0]} -m {setting[1]}", cluster.name, load, own)
-    for cluster in clusters:
-        add("linearizable reads -c 8 -m 16", cluster.name, best(cluster.gets), best(ours.gets))
-    add("writes through a follower -c 32 -m 32", ours.name, follower)
-    add("stale reads -c 8 -m 16", ours.name, stale)
+            add(work, cluster.name, best[cluster], best[ours])
+
+    if "reads" in rows:
+        compare("linearizable reads", (8, 16), lambda cluster: (cluster.get_path, cluster.get_body))
+        add("stale reads -c 8 -m 16", ours.name, ours.load(ours.get_path, ours.stale_body, (8, 16), ours.leader()))
+    if "writes" in rows:
+        for setting in SETTINGS:
+            compare("writes", setting, lambda cluster: (cluster.put_path, cluster.put_body))
+        follower = ours.load(ours.put_path, ours.put_body, (32, 32), (ours.leader() + 1) % 3)
+        add("writes through a follower -c 32 -m 32", ours.name, follower)
     print("\nThree nodes, keys of 16 bytes, values of 256; the best of the rounds; CPU seconds of all nodes per 100,000")
-    table(["work", "cluster", "requests/s", "p50 µs", "p99 µs", "CPU s", "ours ÷ it", "its CPU ÷ ours"], rows)
+    table(["work", "cluster", "requests/s", "p50 µs", "p99 µs", "CPU s", "ours ÷ it", "its CPU ÷ ours"], lines)
 
 
 if __name__ == "__main__":

@@ -1,16 +1,13 @@
-"""dbos_steps.py DATABASE STEPS SECONDS: durable steps per second of DBOS, 50 workflows at once."""
+"""The workflow `fibonacci` in DBOS on PostgreSQL, with default settings. Threads call it directly, without a queue of DBOS.
+python_load.py has the arguments."""
 
 from __future__ import annotations
 
-import sys
-import threading
-import time
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
 
 from dbos import DBOS
-
-DATABASE, STEPS, SECONDS = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-
-DBOS(config={"name": "steps", "system_database_url": f"sqlite:///{DATABASE}", "log_level": "ERROR"})
+from python_load import measure, parse_arguments
 
 
 @DBOS.step()
@@ -27,25 +24,15 @@ def fibonacci(count: int) -> int:
 
 
 def main() -> None:
+    arguments = parse_arguments()
+    database = f"postgresql://postgres@{arguments.address}/steps"
+    DBOS(config={"name": "steps", "system_database_url": database, "log_level": "ERROR"})
     DBOS.launch()
-    end = time.monotonic() + SECONDS
-    counts: list[int] = []
-
-    def work() -> None:
-        count = 0
-        while time.monotonic() < end:
-            fibonacci(STEPS)
-            count += STEPS
-        counts.append(count)
-
-    began = time.monotonic()
-    workers = [threading.Thread(target=work) for _ in range(50)]
-    for worker in workers:
-        worker.start()
-    for worker in workers:
-        worker.join()
-    print(sum(counts) / (time.monotonic() - began))
-    DBOS.destroy()
+    try:
+        with ThreadPoolExecutor(arguments.at_once) as pool:
+            asyncio.run(measure(arguments, lambda _: asyncio.wrap_future(pool.submit(fibonacci, arguments.steps))))
+    finally:
+        DBOS.destroy()
 
 
 if __name__ == "__main__":

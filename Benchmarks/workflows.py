@@ -1,165 +1,247 @@
-"""`make bench-workflows`: workflows per second of ordinary Temporal workers, on one node and on three, beside the development
-server of temporal.io; and durable steps per second of Swift workflows beside DBOS. RAFTORAL_BENCH_SECONDS for each measurement
-(default 8), RAFTORAL_BENCH_ROUNDS (default 3). The load generator is part of the reference data; everything runs in a network
-namespace that has nothing but loopback."""
+"""`make bench-workflows`: Raftoral beside Temporal's development server, DBOS, and an earlier release. The systems take turns.
+RAFTORAL_BENCH_SECONDS for each measurement (default 5), RAFTORAL_BENCH_ROUNDS (default 3). Everything runs in a network
+namespace that has only loopback. Exits with 1 if a row fails."""
 
 from __future__ import annotations
 
+import argparse
 import json
 import os
 import pathlib
 import re
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from functools import cached_property, partial
 
-from measure import PROGRAMS, ROOT, Load, Server, body, field, frame, print_circumstances, table, wait_until
+from growth_nodes import SMALL, Failed, Grown, Node, build_grow, run
+from measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, table, wait_until
+from temporal_load import AT_ONCE, build_load, load
+from workflow_servers import Running, development_server, postgresql, raftoral
 
-SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "8"))
+SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
 ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "3"))
-STEPS = 20
-TOOLS = pathlib.Path(sys.executable).parent
+STEP_COUNT, STEPS_AT_ONCE = 20, 64
+# Within this time the state store begins to write what has changed.
+BATCH_SECONDS = 4
+OURS, FORMER, DEVELOPMENT, DBOS = "Raftoral", "former", "development server", "DBOS on PostgreSQL"
+CAVEAT = "Temporal's development server has one shard and SQLite in memory. It is not a production Temporal."
+TIMES = {"p50": "p50 ms", "p99": "p99 ms", "cpu": "server CPU ms each"}
+
+Figures = dict[str, float]
+Systems = dict[str, Callable[[], AbstractContextManager[Running]]]
+
+
+def alternate(systems: Systems, measure: Callable[[str, Running], Figures]) -> dict[str, list[Figures]]:
+    """Each round starts each system afresh."""
+    rounds: dict[str, list[Figures]] = {name: [] for name in systems}
+    for _ in range(ROUNDS):
+        for name, start in systems.items():
+            with start() as running:
+                rounds[name].append(measure(name, running))
+    return rounds
+
+
+def number(value: float) -> str:
+    return f"{value:,.{2 if 0 < value < 100 else 0}f}"
+
+
+def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: str) -> None:
+    """Prints medians. The first column also gets its range, and its ratios to the peers and to the former program."""
+    first = next(iter(columns))
+    medians = {name: {key: statistics.median(each[key] for each in found) for key in found[0]} for name, found in rounds.items()}
+    has_former = any(name.startswith(FORMER) for name in rounds)
+    rows = []
+    for name, figures in medians.items():
+        values = [each[first] for each in rounds[name]]
+        cells = [number(figures[key]) if key in figures else "" for key in columns]
+        bases = [*peers, *([name.replace(OURS, FORMER)] if has_former else [])]
+        ratios = ["" if base == name else number(figures[first] / medians[base][first]) for base in bases]
+        spread = f"{number(min(values))}–{number(max(values))}" if len(values) > 1 else ""
+        rows.append([name, cells[0], spread, *cells[1:], *ratios])
+    ratio_titles = [f"÷ {peer}" for peer in [*peers, *([FORMER] if has_former else [])]]
+    table(["system", columns[first], "range", *list(columns.values())[1:], *ratio_titles], rows)
+
+
+def python_figures(program: str, running: Running, step_count: int, at_once: int) -> Figures:
+    text = run(sys.executable, ROOT / "Benchmarks" / program, running.address, step_count, at_once, SECONDS, *running.pids)
+    return dict(json.loads(text.splitlines()[-1]))
+
+
+def wait_for_batch(node: Node) -> None:
+    """Until the state store has all changes, which shows in a node that is nearly idle."""
+
+    def is_idle() -> bool:
+        before = cpu_seconds(node.process.pid)
+        time.sleep(0.5)
+        return cpu_seconds(node.process.pid) - before < 0.1
+
+    time.sleep(BATCH_SECONDS - 0.5)
+    wait_until("the node is idle", is_idle)
 
 
 class Workflows:
-    """What one run of the load generator has found."""
+    def __init__(self, folder: pathlib.Path, former: pathlib.Path | None) -> None:
+        self.folder = folder
+        self.programs = {OURS: PROGRAMS / "raftoral"} | ({FORMER: former.resolve()} if former else {})
 
-    def __init__(self, text: str) -> None:
-        found = re.search(r"([\d.]+) workflows/s.*?p50 ([\d.]+) ms, p99 ([\d.]+) ms.*?([\d.]+) ms a workflow", text)
-        assert found and not re.search(r"wrong results [1-9]", text), text
-        self.rate, self.p50, self.p99, self.cpu = map(float, found.groups())
+    @cached_property
+    def load(self) -> pathlib.Path:
+        return build_load(self.folder)
+
+    @cached_property
+    def grow(self) -> pathlib.Path:
+        return build_grow(self.folder)
+
+    def clusters(self, *node_counts: int) -> Systems:
+        return {
+            f"{name}, {count} node{'s' * (count > 1)}": partial(raftoral, self.folder, program, count)
+            for count in node_counts
+            for name, program in self.programs.items()
+        }
+
+    def rates(self) -> None:
+        def measure(name: str, running: Running) -> Figures:
+            # A workflow of the development server takes seconds, so a steady rate takes longer to show.
+            seconds, warm_up_seconds = (2 * SECONDS, 3) if name == DEVELOPMENT else (SECONDS, 1)
+            return load(self.load, running.address, running.pids, seconds, warm_up_seconds)
+
+        print(f"Workflows with one activity, {AT_ONCE} at once; client and worker in C.\n{CAVEAT}")
+        systems: Systems = {DEVELOPMENT: partial(development_server, self.folder), **self.clusters(1, 3)}
+        report(alternate(systems, measure), {"rate": "workflows/s", **TIMES}, DEVELOPMENT)
+
+    def latency(self) -> None:
+        def measure(_: str, running: Running) -> Figures:
+            figures = load(self.load, running.address, running.pids, SECONDS / 2, 0.5, at_once=1)
+            return figures | {"mean": 1000 / figures["rate"]}
+
+        print("Workflows with one activity, one at a time. Percentiles have a resolution of 0.1 ms.")
+        report(alternate(self.clusters(1), measure), {**TIMES, "mean": "mean ms"})
+
+    def instructions(self) -> None:
+        """Without the former program: release 0.2.0 writes no batch in so short a time, so its count would lack that work."""
+        print(f"Instructions of all threads of one node for a workflow with one activity, {AT_ONCE} at once.")
+        bare, counts = self.folder / "bare", self.folder / "callgrind"
+        # Debian's valgrind cannot read this compiler's debug information.
+        run("strip", "--strip-debug", "-o", bare, self.programs[OURS])
+        valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={counts}"]
+        with Node(bare, self.folder / "node", "--bootstrap", under=valgrind) as node:
+
+            def drive(seconds: float) -> float:
+                ended = load(self.load, node.address, [node.process.pid], seconds, 0)["count"]
+                wait_for_batch(node)
+                # Each end within the time has started another workflow.
+                return AT_ONCE + ended
+
+            drive(5)
+            batches = node.metric("raftoral_state_batches_total")
+            run("callgrind_control", "--zero", node.process.pid)
+            started = drive(max(5, 2 * SECONDS))
+            run("callgrind_control", "--dump", node.process.pid)
+            batches = node.metric("raftoral_state_batches_total") - batches
+        assert batches, "the state store has written no batch, so the count lacks that work"
+        total = re.search(r"^totals: (\d+)", counts.with_suffix(".1").read_text(), re.MULTILINE)
+        assert total, "callgrind did not say how many instructions it counted"
+        cells = [f"{value:,.0f}" for value in (int(total[1]) / started, started, batches)]
+        table(["system", "instructions each", "workflows", "batches of the state store"], [[OURS, *cells]])
+
+    def python(self) -> None:
+        def measure(name: str, running: Running) -> Figures:
+            return python_figures("dbos_steps.py" if name == DBOS else "temporal_worker.py", running, 1, AT_ONCE)
+
+        print(f"Workflows with one activity or step, {AT_ONCE} at once; client and worker in one Python process.\n{CAVEAT}")
+        systems: Systems = {
+            DEVELOPMENT: partial(development_server, self.folder),
+            DBOS: partial(postgresql, self.folder),
+            f"{OURS}, 1 node": partial(raftoral, self.folder, self.programs[OURS], 1),
+        }
+        report(alternate(systems, measure), {"rate": "workflows/s", **TIMES, "python": "Python CPU ms each"}, DEVELOPMENT, DBOS)
+
+    def steps(self) -> None:
+        def measure(_: str, running: Running) -> Figures:
+            if running.node is None:
+                return {"rate": STEP_COUNT * python_figures("dbos_steps.py", running, STEP_COUNT, STEPS_AT_ONCE)["rate"]}
+            options = ("-a", STEP_COUNT, "-c", STEPS_AT_ONCE)
+            warm_up = Grown(self.grow, running.node, "steps", 10 * STEPS_AT_ONCE, *options, "-x", "warm-up")
+            grown = Grown(self.grow, running.node, "steps", round(SECONDS * warm_up["per_second"]), *options)
+            return {"rate": STEP_COUNT * grown["per_second"], "generator": grown["own_cores"]}
+
+        print(f"Durable steps of Swift workflows, and of Python workflows in DBOS: {STEPS_AT_ONCE} runs of {STEP_COUNT} at once.")
+        systems: Systems = {DBOS: partial(postgresql, self.folder), **self.clusters(1, 3)}
+        report(alternate(systems, measure), {"rate": "steps/s", "generator": "cores of the load generator"}, DBOS)
+
+    def wake(self, node: Node, count: int) -> Figures:
+        cached, fetches = node.metric("raftoral_cached_runs"), node.metric("raftoral_cache_fetches_total")
+        grown = Grown(self.grow, node, "wake", count, *SMALL, "-u", "-s", "note")
+        fetches = node.metric("raftoral_cache_fetches_total") - fetches
+        return {"rate": grown["per_second"], "cpu": grown["cpu_ms_each"], "cached": cached, "fetches": fetches}
+
+    def waking(self) -> None:
+        # The default cache holds them all.
+        count = min(4_000 * SECONDS, 20_000)
+        print(f"Waking {count:,} waiting runs: a signal, and a workflow task with the whole history. Target: a ratio of 0.5.")
+        cached: list[Figures] = []
+        stored: list[Figures] = []
+        with Node(self.programs[OURS], self.folder / "node", "--bootstrap") as node:
+            Grown(self.grow, node, "waiting", count, *SMALL, "-u")
+            for _ in range(ROUNDS):
+                # A count waits until the state store has all changes. So no work is left over, and a start applies no entries.
+                node.call("CountWorkflowExecutions")
+                cached.append(self.wake(node, count))
+                node.call("CountWorkflowExecutions")
+                node.process.terminate()
+                node.process.wait(60)
+                node.launch()
+                wait_until("the node is ready", node.is_ready)
+                stored.append(self.wake(node, count))
+        columns = {"rate": "runs/s", "cpu": TIMES["cpu"], "cached": "runs in memory before", "fetches": "fetches"}
+        report({"in memory": cached, "not in memory": stored}, columns, "in memory")
+        assert all(each["cached"] >= count and not each["fetches"] for each in cached), f"runs were not in memory: {cached}"
+        assert all(not each["cached"] and each["fetches"] for each in stored), f"runs were in memory: {stored}"
+
+    def failover(self) -> None:
+        print("The longest time without a completed workflow after kill -9 of the leader of 3 nodes.")
+        print(run(sys.executable, ROOT / "Benchmarks/workflow_failover.py"), end="")
 
 
-def build_load(folder: pathlib.Path) -> pathlib.Path:
-    found = subprocess.run([ROOT / "scripts/reference-data.sh", "temporal"], check=False, capture_output=True, text=True)
-    if found.returncode != 0:
-        sys.exit(f"bench-workflows: the load generator is part of the reference data: {found.stderr.strip()}")
-    program = folder / "load"
-    source = pathlib.Path(found.stdout.strip()) / "load.c"
-    subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", "-o", program, source, "-lnghttp2"], check=True)
-    return program
+ROWS = {
+    row.__name__: row
+    for row in (
+        Workflows.rates, Workflows.latency, Workflows.instructions, Workflows.python, Workflows.steps, Workflows.waking,
+        Workflows.failover,
+    )
+}  # fmt: skip
 
 
-def measure(program: pathlib.Path, servers: list[Server], port: int, *options: str) -> Workflows:
-    pids = ",".join(str(server.process.pid) for server in servers)
-    command = [str(program), "-c", "100", "-d", str(SECONDS), "-p", pids, *options, f"127.0.0.1:{port}"]
-    done = subprocess.run(command, check=False, capture_output=True, text=True)
-    return Workflows(done.stdout + done.stderr)
-
-
-def start_nodes(folder: pathlib.Path, count: int, port: int, admin: int | None = None) -> list[Server]:
-    servers = []
-    for place in range(count):
-        command: list[object] = [
-            PROGRAMS / "raftoral", "--address", f"127.0.0.1:{port + place}", "--data-dir", folder / str(place)]
-        command += ["--bootstrap"] if place == 0 else ["--peers", f"127.0.0.1:{port}"]
-        if admin:
-            command += ["--admin-address", f"127.0.0.1:{admin}"]
-        server = Server("raftoral", command, stdout=subprocess.DEVNULL)
-        server.port = port + place
-        servers.append(server)
-        wait_until(f"node {place + 1} listens", server.listens)
-    # The third voter may still catch up.
-    time.sleep(3)
-    return servers
-
-
-def start_reference(folder: pathlib.Path, port: int) -> list[Server]:
-    """Started so that it calls nowhere."""
-    command: list[object] = [TOOLS / "temporal", "server", "start-dev", "--headless", "--ip", "127.0.0.1", "--port", port]
-    command += ["--log-level", "error", "--dynamic-config-value", "frontend.enableServerVersionCheck=false"]
-    environment = {**os.environ, "TEMPORAL_VERSION_CHECK_DISABLED": "1", "HOME": str(folder)}
-    server = Server("temporal", command, stdout=subprocess.DEVNULL, env=environment)
-    server.port = port
-    wait_until("the development server listens", server.listens)
-    time.sleep(5)
-    return [server]
-
-
-def compare_workers() -> None:
-    kinds = {"development server, in memory": 0, "raftoral, one node": 1, "raftoral, three nodes": 3}
-    results: dict[tuple[str, bool], list[Workflows]] = {}
-    with tempfile.TemporaryDirectory(prefix="raftoral-bench-") as name:
-        program = build_load(pathlib.Path(name))
-        for number in range(ROUNDS):
-            for kind, count in kinds.items():
-                folder = pathlib.Path(name) / f"{number}-{count}"
-                folder.mkdir()
-                servers = start_nodes(folder, count, 7300) if count else start_reference(folder, 7400)
-                port = servers[0].port
-                assert port is not None
-                for has_activity in (True, False):
-                    found = measure(program, servers, port, *(["-a"] if has_activity else []))
-                    results.setdefault((kind, has_activity), []).append(found)
-                for server in servers:
-                    server.end()
-    reference = {kind: results[next(iter(kinds)), kind] for kind in (True, False)}
-    rows = []
-    for (kind, has_activity), runs in results.items():
-        rate = statistics.median(run.rate for run in runs)
-        peer = statistics.median(each.rate for each in reference[has_activity])
-        rows.append([
-            kind, "one activity" if has_activity else "none", f"{rate:,.0f}",
-            *(f"{statistics.median(getattr(run, what) for run in runs):.2f}" for what in ("p50", "p99", "cpu")),
-            f"{rate / peer:.1f}",
-        ])  # fmt: skip
-    table(["server", "activities", "workflows/s", "p50 ms", "p99 ms", "CPU ms each", "× the first"], rows)
-
-
-def steps_here(folder: pathlib.Path) -> float:
-    """Steps per second of `fibonacci`, from the first start to the last end."""
-    [server] = start_nodes(folder, 1, 7500, admin=7600)
-    payload = field(1, b"json/plain") + field(2, json.dumps({"n": STEPS}).encode())
-    data = body(frame(field(2, b"fibonacci") + field(4, payload)))
-
-    def running() -> float:
-        text = urllib.request.urlopen("http://127.0.0.1:7600/metrics", timeout=10).read().decode()
-        found = re.findall(r'^raftoral_workflow_runs{.*status="running".*} (\S+)$', text, re.MULTILINE)
-        assert found, "the node does not say how many workflows run"
-        return sum(map(float, found))
-
-    began = time.monotonic()
-    load = Load("http://127.0.0.1:7500/raftoral.WorkflowService/StartWorkflow", 4, 16, requests=SECONDS * 1000, data=data)
-    wait_until("all workflows have ended", lambda: running() == 0, within=120)
-    took = time.monotonic() - began
-    server.end()
-    assert load.failed == 0, f"{load.failed} starts failed"
-    return load.count * STEPS / took
-
-
-def steps_of_dbos(folder: pathlib.Path) -> float:
-    program = ROOT / "Benchmarks/dbos_steps.py"
-    command = [sys.executable, str(program), str(folder / "dbos.sqlite"), str(STEPS), str(SECONDS)]
-    return float(subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()[-1])
-
-
-def compare_steps() -> None:
-    ours, theirs = [], []
-    for _ in range(ROUNDS):
-        with tempfile.TemporaryDirectory(prefix="raftoral-bench-") as name:
-            theirs.append(steps_of_dbos(pathlib.Path(name)))
-            ours.append(steps_here(pathlib.Path(name)))
-    rows = [["DBOS, SQLite", f"{statistics.median(theirs):,.0f}", "1.0"]]
-    rows += [["raftoral, one node", f"{statistics.median(ours):,.0f}",
-              f"{statistics.median(ours) / statistics.median(theirs):.1f}"]]
-    table(["durable steps", "steps/s", "× the first"], rows)
-
-
-def main() -> None:
-    if os.environ.get("RAFTORAL_BENCH_INSIDE") != "1":
-        inside = 'ip link set lo up && exec "$@"'
-        command = ["unshare", "-rn", "sh", "-c", inside, "sh", sys.executable, __file__]
-        os.execvpe("unshare", command, {**os.environ, "RAFTORAL_BENCH_INSIDE": "1"})
-    print_circumstances("Workflows")
-    compare_workers()
-    print(flush=True)
-    subprocess.run([sys.executable, ROOT / "Benchmarks/workflow_failover.py"], check=True)
-    print(flush=True)
-    compare_steps()
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_rows(parser, ROWS)
+    parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, which is measured, too")
+    arguments = parser.parse_args()
+    if arguments.former and not arguments.former.is_file():
+        parser.error(f"there is no program {arguments.former}")
+    isolate()
+    print_circumstances(f"Workflows, medians of {ROUNDS} rounds of {SECONDS} s")
+    if not arguments.former:
+        print("No comparison with an earlier release. For one, run `make build` in its checkout, and pass FORMER=PROGRAM.")
+    has_failed = False
+    (ROOT / ".build").mkdir(exist_ok=True)
+    # Not in /tmp, which may be in memory.
+    with tempfile.TemporaryDirectory(prefix="workflows-", dir=ROOT / ".build") as folder:
+        workflows = Workflows(pathlib.Path(folder), arguments.former)
+        for row in arguments.rows:
+            print(f"\n{time.strftime('%H:%M:%S')} {row}", flush=True)
+            try:
+                ROWS[row](workflows)
+            except (Failed, AssertionError) as error:
+                print(f"the row {row} has failed: {error}", flush=True)
+                has_failed = True
+    print_circumstances("\nEnd")
+    return has_failed
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -23,7 +23,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows kills-temporal kills-deploy kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list
@@ -55,10 +55,17 @@ test: deps ## all tests that must pass before a commit; PARTS="xctest python" ru
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/quick.sh '$(MODULE)' '$(value FILTER)'
 
-bench-workflows: build ## workflows, compared with Temporal's server and DBOS
-	@scripts/deps.sh gcc libnghttp2-dev nghttp2-client util-linux
+bench-workflows: build ## workflows, compared with Temporal's server and DBOS; ROWS="rates steps", FORMER=PROGRAM
+	@scripts/deps.sh gcc binutils libnghttp2-dev util-linux iproute2 valgrind postgresql
 	@python=$$(scripts/venv.sh) && $$python -m pip install --quiet --disable-pip-version-check -r Benchmarks/requirements.txt && \
-		PROGRAMS=$(BUILT) $$python Benchmarks/workflows.py
+		PROGRAMS=$(BUILT) $$python Benchmarks/workflows.py $(if $(FORMER),--former $(FORMER)) $(ROWS)
+
+bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memory stay the same?
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
+
+bench-chart: ## draw docs/reference/performance.svg from the table in performance.md
+	@python3 -B Benchmarks/chart.py docs/reference/performance.md docs/reference/performance.svg
 
 release-check: deps ## tests that take hours, for releases; PARTS="dist versions" runs some
 	@scripts/release-check.sh $(PARTS)
@@ -129,8 +136,9 @@ bench-wire: deps ## unary echo, compared with nghttpd, grpc C++ and grpc-swift-2
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product grpc-echo-server)
 	@PROGRAMS=$(BUILT) python3 Benchmarks/wire.py
 
-bench-cluster: build ## replicated writes, reads, failover and start, compared with etcd
-	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/cluster.py
+bench-cluster: build ## replicated writes, reads, failover and start, compared with etcd; ROWS="writes reads single"
+	@scripts/deps.sh nghttp2-client etcd-server etcd-client
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/cluster.py $(ROWS)
 
 bench-durability: build ## a start with a million ended runs, and a follower that is 1 GiB behind (minutes, some GiB of disk)
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/durability.py
